@@ -47,19 +47,19 @@ use pending::{PendingRequest, RequestPurpose};
 use session::Session;
 
 pub use latency_probe::LatencyProbe;
-pub use link::CONNECT_PATIENCE;
+pub use link::CONNECT_TIMEOUT;
 
 /// The most calls that may wait for their answers. More are refused.
 pub const CALLS_MAX: usize = 2048;
 /// The most grants that one client may hold. More are refused.
-pub const HOLDS_MAX: usize = 64 << 10;
+pub const HELD_GRANTS_MAX: usize = 64 << 10;
 
 /// The most requests without an answer, including those that no caller waits for: each grant may be
 /// renewed while another one is released.
-const PENDING_MAX: usize = CALLS_MAX + 2 * HOLDS_MAX;
+const PENDING_MAX: usize = CALLS_MAX + 2 * HELD_GRANTS_MAX;
 
 /// The least time that one server gets to answer, since it may be slow.
-const SHARE_MIN: Duration = Duration::from_secs(1);
+const ATTEMPT_TIMEOUT_MIN: Duration = Duration::from_secs(1);
 /// How often one step handles what has become due through the previous round.
 const DUE_ROUNDS_MAX: u32 = 8;
 
@@ -96,16 +96,16 @@ pub struct Settings {
 
 impl Settings {
     /// How long one server may take to answer before the client tries another one.
-    fn share(&self) -> Duration {
-        (self.patience / 3).max(SHARE_MIN)
+    fn attempt_timeout(&self) -> Duration {
+        (self.patience / 3).max(ATTEMPT_TIMEOUT_MIN)
     }
 
     /// The protocol state of a new connection.
-    fn caller(&self) -> ClientConnection {
-        let caller = ClientConnection::bound_to(self.key.clone());
-        let caller = caller.in_zone(&self.zone).traced(self.trace);
+    fn new_connection(&self) -> ClientConnection {
+        let caller = ClientConnection::with_key(self.key.clone());
+        let caller = caller.in_zone(&self.zone).with_trace(self.trace);
         caller
-            .as_user(&self.api_key)
+            .with_api_key(&self.api_key)
             .on_behalf_of(&self.on_behalf_of)
     }
 }
@@ -221,7 +221,7 @@ pub enum Input {
     /// No server exists at the given addresses. Calls that no server has received end, and have
     /// changed nothing.
     NoServer,
-    /// The caller measured all servers, each with a [`Client::probe`]. The client may move to a
+    /// The caller measured all servers, each with a [`Client::new_probe`]. The client may move to a
     /// nearer one.
     Measured {
         /// The round trip to each server, by its index. `None` if the probe had no result.
@@ -409,7 +409,7 @@ impl Client {
             link,
             nearest: NearestServer::default(),
             session: Session::default(),
-            caller: settings.caller(),
+            caller: settings.new_connection(),
             settings,
             config: None,
             log_index: Slot::default(),
@@ -431,25 +431,25 @@ impl Client {
     pub fn step(&mut self, now: HostTime, input: Input, out: &mut Vec<Output>) {
         self.now = now;
         core::mem::swap(&mut self.out, out);
-        self.handle(input);
+        self.dispatch_input(input);
         core::mem::swap(&mut self.out, out);
     }
 
-    fn handle(&mut self, input: Input) {
+    fn dispatch_input(&mut self, input: Input) {
         match input {
             Input::Tick => {}
             Input::Flush => self.flush(),
-            Input::Call { call, want } => self.call(call, want),
-            Input::Abandon { call } => self.abandon(call),
-            Input::Check { fence } => self.check(fence),
-            Input::Forget { fence } => drop(self.let_go(fence)),
-            Input::NoServer => self.fail_unheard(),
-            Input::Measured { round_trips } => self.measured(&round_trips),
-            Input::Connected { link } => self.connected(link),
-            Input::Received { link, bytes } => self.received(link, &bytes),
+            Input::Call { call, want } => self.on_call(call, want),
+            Input::Abandon { call } => self.abandon_call(call),
+            Input::Check { fence } => self.recheck_grant(fence),
+            Input::Forget { fence } => drop(self.take_for_release(fence)),
+            Input::NoServer => self.fail_unsent_calls(),
+            Input::Measured { round_trips } => self.on_measured(&round_trips),
+            Input::Connected { link } => self.on_connected(link),
+            Input::Received { link, bytes } => self.on_bytes_received(link, &bytes),
             Input::Down { link } => {
-                if self.link.is(link) {
-                    self.link_down();
+                if self.link.is_current(link) {
+                    self.on_link_down();
                 }
             }
         }
@@ -459,11 +459,11 @@ impl Client {
             if core::mem::take(&mut self.may_send) {
                 self.send_all();
             }
-            self.move_due();
+            self.tick_server_move();
             if self.now < self.wake {
                 return;
             }
-            self.due();
+            self.run_due_work();
         }
         assert!(self.wake > self.now, "what was due is done");
     }
@@ -476,34 +476,35 @@ impl Client {
     /// Whether no background work is left: claims that were given up, releases, and a session that
     /// may be open. A claim that was given up counts until it has left its queue or its grant is
     /// released. A release that waits for the end of a lock delay does not count.
-    pub fn is_settled(&self) -> bool {
+    pub fn is_idle(&self) -> bool {
         let is_later =
             |pending: &PendingRequest| pending.first_sent.is_none() && pending.again_at.is_some();
         let mut all = self.pending.values();
-        let may_open = |of: &PendingRequest| of.kind == RequestPurpose::Open && of.may_be_done();
+        let may_open =
+            |of: &PendingRequest| of.kind == RequestPurpose::Open && of.may_have_applied();
         !all.any(|of| {
-            may_open(of) || (of.kind == RequestPurpose::Quiet || of.gives_back()) && !is_later(of)
+            may_open(of) || (of.kind == RequestPurpose::Quiet || of.is_release()) && !is_later(of)
         })
     }
 
     /// Until when the caller may rely on a grant of this client. `None` if it must not rely on it,
     /// and `Some(None)` if the grant has no end.
-    pub fn belief(&self, fence: Fence) -> Option<Option<HostTime>> {
+    pub fn valid_until(&self, fence: Fence) -> Option<Option<HostTime>> {
         let hold = self.holds.get(&fence)?;
-        Some(self.until(hold))
+        Some(self.grant_valid_until(hold))
     }
 
     /// The newest version of the shared configuration that a server reported, in a hello, a pong,
     /// or the answer to a keep-alive or to `Servers`. If it changes, the caller should ask for the
     /// servers again.
-    pub const fn config(&self) -> Option<ConfigVersion> {
+    pub const fn config_version(&self) -> Option<ConfigVersion> {
         self.config
     }
 
     /// Notes the configuration that a server reported, unless it is older than the known one.
     /// Another hash for the same change is news too, since it means that the servers are forked.
-    fn learn_config(&mut self) {
-        let heard = self.caller.mark();
+    fn update_config_version(&mut self) {
+        let heard = self.caller.config_version();
         let is_old =
             |heard: &ConfigVersion| self.config.is_some_and(|known| heard.change < known.change);
         self.config = heard.filter(|heard| !is_old(heard)).or(self.config);
@@ -516,42 +517,42 @@ impl Client {
         }
     }
 
-    fn received(&mut self, link: LinkId, bytes: &[u8]) {
-        if !self.link.is(link) {
+    fn on_bytes_received(&mut self, link: LinkId, bytes: &[u8]) {
+        if !self.link.is_current(link) {
             return;
         }
-        self.link.heard(self.now);
+        self.link.on_received(self.now);
         self.incoming.extend_from_slice(bytes);
         loop {
-            match self.caller.read(&mut self.incoming) {
+            match self.caller.read_response(&mut self.incoming) {
                 Ok(Some(heard)) => {
-                    self.learn_config();
+                    self.update_config_version();
                     self.log_index = self.caller.log_index().unwrap_or(self.log_index);
-                    self.heard(heard.id, heard.message);
+                    self.on_response(heard.id, heard.message);
                 }
                 Ok(None) => return,
-                Err(error) => self.garbled(error),
+                Err(error) => self.on_undecodable_response(error),
             }
-            if !self.link.is(link) {
+            if !self.link.is_current(link) {
                 return; // the answer ended the connection
             }
         }
     }
 
     /// Does what is due, and computes when the next thing is.
-    fn due(&mut self) {
+    fn run_due_work(&mut self) {
         self.wake = HostTime::MAX;
-        self.link_due();
-        self.session_due();
-        self.holds_due();
-        self.calls_due();
+        self.tick_link();
+        self.tick_session();
+        self.tick_grants();
+        self.tick_calls();
     }
 
-    fn wake_by(&mut self, when: HostTime) {
+    fn schedule_wake(&mut self, when: HostTime) {
         self.wake = self.wake.min(when);
     }
 
-    fn new_id(&mut self) -> RequestId {
+    fn next_request_id(&mut self) -> RequestId {
         let id = (u128::from(self.ids) << 64) | u128::from(self.next_id);
         self.next_id += 1;
         RequestId::new(id)

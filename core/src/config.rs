@@ -32,7 +32,7 @@ pub use rights::{
     ApiKeyRecord, Enforcement, Identity, KeyHash, Locks, PermittedLocks, Principal, Right, Rights,
     Rule, Unauthenticated, User, UserQuota, Verb, check_user,
 };
-pub(crate) use rights::{UserLimits, command, service_of};
+pub(crate) use rights::{UserLimits, grant_command_hint, service_of};
 pub(crate) use shared::check_zone_name;
 pub use shared::{Access, ConfigRelation, Policy, Quota, SharedConfig, Zone};
 
@@ -123,22 +123,22 @@ pub struct Config {
 impl Config {
     /// Checks the first configuration of a cluster, as its operator gave it. All members vote.
     pub fn new(cluster: ClusterId, me: NodeId, members: Vec<Member>) -> Result<Self, ConfigError> {
-        Self::of(me, SharedConfig::genesis(cluster, members)?)
+        Self::from_shared(me, SharedConfig::genesis(cluster, members)?)
     }
 
     /// The configuration `shared` as server `me` sees it.
-    pub fn of(me: NodeId, shared: SharedConfig) -> Result<Self, ConfigError> {
-        let mut known = shared.members().iter().chain(shared.leaving());
+    pub fn from_shared(me: NodeId, shared: SharedConfig) -> Result<Self, ConfigError> {
+        let mut known = shared.members().iter().chain(shared.leaving_members());
         if !known.any(|member| member.node == me) {
             return Err(ConfigError::NotAMember { node: me });
         }
         let membership = shared.membership();
-        Ok(Self::seen_by(me, shared, membership))
+        Ok(Self::with_membership(me, shared, membership))
     }
 
     /// The configuration as a server sees it that uses `membership`. It may not be a member yet, or
     /// may have left.
-    pub const fn seen_by(me: NodeId, shared: SharedConfig, membership: Membership) -> Self {
+    pub const fn with_membership(me: NodeId, shared: SharedConfig, membership: Membership) -> Self {
         Self {
             me,
             shared,
@@ -147,7 +147,7 @@ impl Config {
     }
 
     /// Changes to the membership of a later epoch.
-    pub fn go_by(&mut self, membership: Membership) {
+    pub fn set_membership(&mut self, membership: Membership) {
         assert!(
             membership.epoch() > self.membership.epoch(),
             "epochs go forward"
@@ -156,7 +156,7 @@ impl Config {
     }
 
     /// Replaces the shared configuration by a newer one.
-    pub fn learn(&mut self, shared: SharedConfig) {
+    pub fn set_shared(&mut self, shared: SharedConfig) {
         self.shared = shared;
     }
 
@@ -194,7 +194,7 @@ impl Config {
     /// observers, and former members that do not know yet that they were removed.
     pub fn peers(&self) -> impl Iterator<Item = NodeId> + '_ {
         let members = self.members().iter().filter(|member| member.is_in());
-        let members = members.chain(self.shared.leaving());
+        let members = members.chain(self.shared.leaving_members());
         let members = members.map(|member| member.node);
         let seats = self.membership.seats().iter().map(|seat| seat.node);
         let all: BTreeSet<NodeId> = members.chain(seats).collect();
@@ -205,7 +205,7 @@ impl Config {
     /// higher than all known ones, or it still waits for approval.
     pub fn may_have_joined(&self, node: NodeId) -> bool {
         let waits = |member: &Member| !member.is_in();
-        node > self.shared.node_last() || self.shared.member(node).is_some_and(waits)
+        node > self.shared.highest_node_id() || self.shared.member(node).is_some_and(waits)
     }
 
     /// Whether `node` is a peer, or may have become one.
@@ -220,7 +220,7 @@ impl Config {
     }
 
     /// Whether `node` votes.
-    pub fn votes(&self, node: NodeId) -> bool {
+    pub fn is_voter(&self, node: NodeId) -> bool {
         self.membership.role(node).is_some()
     }
 
@@ -230,13 +230,13 @@ impl Config {
     }
 
     /// Whether `node` may lead.
-    pub fn may_lead(&self, node: NodeId) -> bool {
+    pub fn can_lead(&self, node: NodeId) -> bool {
         self.membership.role(node) == Some(Role::Voter)
     }
 
     /// Whether `node` is at the preferred location of the leader. `au.perth` includes
     /// `au.perth.dh4`. False for all if no location is preferred.
-    pub fn prefers(&self, node: NodeId) -> bool {
+    pub fn is_preferred_leader(&self, node: NodeId) -> bool {
         let wanted = &*self.shared.policy.leader_location;
         let member = self.shared.member(node);
         let rest = member.and_then(|member| member.location.strip_prefix(wanted));
@@ -249,8 +249,8 @@ impl Config {
     }
 
     /// Whether `node` is drained, and shall not lead.
-    pub fn drains(&self, node: NodeId) -> bool {
-        self.shared.drains(node)
+    pub fn is_draining(&self, node: NodeId) -> bool {
+        self.shared.is_draining(node)
     }
 }
 

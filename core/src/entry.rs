@@ -179,7 +179,7 @@ impl Entry {
         if kind == EntryKind::Stop && (count != 1 || entry.next_membership().is_none()) {
             return Err(EntryError::StopSign { count });
         }
-        if kind == EntryKind::LeaderStart && entry.start_at(Slot::new(0)).is_none() {
+        if kind == EntryKind::LeaderStart && entry.leader_start_at(Slot::new(0)).is_none() {
             return Err(EntryError::Start { count });
         }
         Ok(entry)
@@ -214,21 +214,21 @@ impl Entry {
     }
 
     /// The leadership that begins with this entry at `slot`, if it is a `LeaderStart`.
-    pub fn start_at(&self, slot: Slot) -> Option<LeadershipStart> {
-        start_in(&self.bytes, slot)
+    pub fn leader_start_at(&self, slot: Slot) -> Option<LeadershipStart> {
+        peek_leader_start(&self.bytes, slot)
     }
 
     /// The commands of the entry, in order.
     pub fn commands(&self) -> Commands<'_> {
-        Commands::of(&self.bytes)
+        Commands::new(&self.bytes)
     }
 }
 
 /// The leadership that begins with the encoded entry `bytes` at `slot`, if it is a `LeaderStart`.
 /// Reads only a few bytes of the entry.
-pub fn start_in(bytes: &[u8], slot: Slot) -> Option<LeadershipStart> {
+pub fn peek_leader_start(bytes: &[u8], slot: Slot) -> Option<LeadershipStart> {
     let is_start = bytes.get(1) == Some(&LEADER_START);
-    let command = Commands::of(bytes).next().filter(|_| is_start)?;
+    let command = Commands::new(bytes).next().filter(|_| is_start)?;
     let mut command = (command.len() == BALLOT_BYTES).then_some(command)?;
     let ballot = Ballot {
         epoch: Epoch::try_from(command.get_u64_le()).ok()?,
@@ -245,7 +245,7 @@ pub struct Commands<'a> {
 }
 
 impl<'a> Commands<'a> {
-    fn of(entry: &'a [u8]) -> Self {
+    fn new(entry: &'a [u8]) -> Self {
         Self {
             rest: entry.get(HEADER_BYTES..).unwrap_or_default(),
         }

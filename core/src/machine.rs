@@ -36,8 +36,8 @@ use crate::collections::table::Ref;
 use crate::config::{Membership, Role, SharedConfig};
 use crate::entry::{Entry, EntryKind, LeadershipStart};
 use crate::protocol::answer::{Answer, Event, Refusal};
+use crate::protocol::len_to_u64;
 use crate::protocol::log_codec::{self, CommandHeader};
-use crate::protocol::u64_of;
 use access::recheck::RecheckPass;
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
@@ -187,7 +187,7 @@ impl StateScope {
     /// everything, also one that will become quorum-only. So the form follows from the voters in
     /// the superblock alone. A second source would have to agree with it through joins, promotions
     /// and restores.
-    pub fn of(membership: &Membership, node: NodeId) -> Self {
+    pub fn for_node(membership: &Membership, node: NodeId) -> Self {
         match membership.role(node) {
             Some(Role::QuorumOnly) => Self::Witness,
             Some(Role::Voter | Role::Observer) | None => Self::Full,
@@ -240,7 +240,7 @@ pub struct Machine {
 
     /// A buffer that every entry reuses.
     scratch: Vec<u8>,
-    /// Locks whose holders or queues changed, until [`Machine::wake`] has checked them.
+    /// Locks whose holders or queues changed, until [`Machine::serve_marked_locks`] has checked them.
     woken: VecDeque<Ref<Lock>>,
 }
 
@@ -262,28 +262,28 @@ const _: () = assert!(limits::ENTRY_COMMANDS_MAX <= 1 << INDEX_BITS);
 
 impl LogPosition {
     /// The first position in the next slot, which is above all positions used so far.
-    const fn after(slot: Slot) -> Self {
+    const fn first_after(slot: Slot) -> Self {
         Self {
             slot: slot.next(),
             number: 0,
         }
     }
 
-    const fn ticket(self) -> TicketId {
+    const fn ticket_id(self) -> TicketId {
         // This only widens the number, and `RequestSource` is not const.
-        TicketId::new(self.packed())
+        TicketId::new(self.to_u64())
     }
 
     const fn version(self) -> Version {
-        Version::new(self.packed())
+        Version::new(self.to_u64())
     }
 
     /// `founding` tells the sessions of this cluster from those of earlier ones.
-    fn session(self, founding: u64) -> SessionId {
-        SessionId::new(u128::from(founding) << u64::BITS | u128::from(self.packed()))
+    fn session_id(self, founding: u64) -> SessionId {
+        SessionId::new(u128::from(founding) << u64::BITS | u128::from(self.to_u64()))
     }
 
-    const fn packed(self) -> u64 {
+    const fn to_u64(self) -> u64 {
         #[expect(clippy::as_conversions, reason = "u32 to u64 loses nothing")]
         let number = self.number as u64;
         self.slot.get() << INDEX_BITS | number
@@ -298,13 +298,13 @@ impl Machine {
 
     /// Like [`Self::new`], with an unpredictable seed for the hash tables, so that clients cannot
     /// choose keys that collide. The seed does not change what the machine does.
-    pub fn seeded(seed: Seed) -> Self {
-        Self::configured(Limits::default(), seed)
+    pub fn with_seed(seed: Seed) -> Self {
+        Self::with_limits_and_seed(Limits::default(), seed)
     }
 
     /// Sets the founding configuration of the cluster. Without it the cluster has no members.
     #[must_use]
-    pub fn in_cluster(self, genesis: SharedConfig) -> Self {
+    pub fn with_genesis(self, genesis: SharedConfig) -> Self {
         assert!(
             self.applied == Slot::new(0),
             "a cluster begins before its first entry"
@@ -317,7 +317,7 @@ impl Machine {
 
     /// Sets how much of the state to keep, before the first entry.
     #[must_use]
-    pub fn in_form(self, form: StateScope) -> Self {
+    pub fn with_scope(self, form: StateScope) -> Self {
         assert!(
             self.applied == Slot::new(0),
             "what was not kept from the beginning is not there later"
@@ -326,22 +326,22 @@ impl Machine {
     }
 
     /// How much of the state the machine keeps.
-    pub const fn form(&self) -> StateScope {
+    pub const fn scope(&self) -> StateScope {
         self.form
     }
 
     /// The shared configuration at [`Self::applied`].
-    pub const fn shared(&self) -> &SharedConfig {
+    pub const fn shared_config(&self) -> &SharedConfig {
         &self.shared
     }
 
     /// Creates a machine with other limits than those of `base/limits.rs`, for tests.
     pub fn with_limits(limits: Limits) -> Self {
-        Self::configured(limits, Seed::default())
+        Self::with_limits_and_seed(limits, Seed::default())
     }
 
-    /// Like [`Self::seeded`], with other limits than those of `base/limits.rs`.
-    pub fn configured(limits: Limits, seed: Seed) -> Self {
+    /// Like [`Self::with_seed`], with other limits than those of `base/limits.rs`.
+    pub fn with_limits_and_seed(limits: Limits, seed: Seed) -> Self {
         let hasher = NameHasher::new(seed);
         Self {
             limits,
@@ -359,7 +359,7 @@ impl Machine {
 
     /// Prepares for `log_bytes` of log that are about to be applied from the first entry on. The
     /// main indexes get their final size at once, instead of rehashing all names with each growth.
-    pub fn expect(&mut self, log_bytes: u64) {
+    pub fn reserve_for_log(&mut self, log_bytes: u64) {
         // A log that is longer than two snapshot intervals would have become a snapshot.
         let log_bytes = log_bytes.min(2 * limits::SNAPSHOT_BYTES);
         let names = usize::try_from(log_bytes / BYTES_A_NAME).unwrap_or(usize::MAX);
@@ -386,12 +386,12 @@ impl Machine {
     }
 
     /// The latest leader whose start was applied.
-    pub const fn started(&self) -> LeadershipStart {
+    pub const fn last_leader_start(&self) -> LeadershipStart {
         self.started
     }
 
     /// How many commands could not be decoded. They change nothing.
-    pub const fn unreadable(&self) -> u64 {
+    pub const fn unreadable_commands(&self) -> u64 {
         self.unreadable
     }
 
@@ -410,25 +410,27 @@ impl Machine {
         let mut later = Vec::with_capacity(entry.commands().count());
         match entry.kind() {
             EntryKind::Noop => {}
-            EntryKind::LeaderStart => self.leader_started(slot, entry, clock),
-            EntryKind::Batch => self.renewals_first(slot, entry, clock, &mut later, events),
-            EntryKind::Stop => self.turn_epoch(slot, entry, clock),
+            EntryKind::LeaderStart => self.on_leader_started(slot, entry, clock),
+            EntryKind::Batch => self.apply_renewals_first(slot, entry, clock, &mut later, events),
+            EntryKind::Stop => self.begin_next_epoch(slot, entry, clock),
         }
         self.stamp = clock;
-        self.work_before_commands(slot, later.len(), events);
+        self.run_work_before_commands(slot, later.len(), events);
         for (origin, header) in later.drain(..) {
             let command_id = header.command_id;
             let answer = match header.decode() {
-                Ok(command) => self.execute(origin, &command, events),
-                Err(error) => Answer::Refused(Refusal::Invalid { what: error.what() }),
+                Ok(command) => self.execute_once(origin, &command, events),
+                Err(error) => Answer::Refused(Refusal::Invalid {
+                    what: error.message(),
+                }),
             };
             events.push(Event::Answered { command_id, answer });
         }
         self.end_searches();
-        self.users.forget_idle();
+        self.users.remove_idle();
         self.applied = slot;
-        self.snapshots.count(entry, &self.limits);
-        self.roll(entry, events.get(earlier_events..).unwrap_or_default());
+        self.snapshots.on_entry_applied(entry, &self.limits);
+        self.update_digest(entry, events.get(earlier_events..).unwrap_or_default());
     }
 
     /// When the next entry is due at the latest, in agreed time. If work is left over, that is the
@@ -440,21 +442,23 @@ impl Machine {
         Some(self.due_at(self.first_due(None)?).max(self.stamp))
     }
 
-    fn turn_epoch(&mut self, slot: Slot, entry: &Entry, clock: ClusterTime) {
+    fn begin_next_epoch(&mut self, slot: Slot, entry: &Entry, clock: ClusterTime) {
         let next = entry.next_membership();
         assert!(
             next.is_some(),
             "a stop-sign names the voters of the next epoch"
         );
         if let Some(next) = next {
-            self.go_by(self.shared.turn(slot, clock, &next), clock);
+            self.install_config(self.shared.after_stop_sign(slot, clock, &next), clock);
         }
     }
 
-    fn leader_started(&mut self, slot: Slot, entry: &Entry, clock: ClusterTime) {
-        self.started = self.started.max(entry.start_at(slot).unwrap_or_default());
-        self.shared.forget_leaving();
-        self.grace.leader_started(self.stamp, clock);
+    fn on_leader_started(&mut self, slot: Slot, entry: &Entry, clock: ClusterTime) {
+        self.started = self
+            .started
+            .max(entry.leader_start_at(slot).unwrap_or_default());
+        self.shared.clear_leaving_members();
+        self.grace.on_leader_started(self.stamp, clock);
         self.upgrade = UpgradeProgress::default();
         for note in entry.commands().skip(1) {
             self.on_start_note(note);
@@ -463,7 +467,7 @@ impl Machine {
 
     /// Applies renewals and keep-alives at once, and keeps the other commands for later. So a pause
     /// of the leader ends no ttl whose renewal waits in the same entry (rule 22).
-    fn renewals_first<'a>(
+    fn apply_renewals_first<'a>(
         &mut self,
         slot: Slot,
         entry: &'a Entry,
@@ -482,7 +486,7 @@ impl Machine {
                 .command_ids
                 .entry(command_id.node)
                 .or_default()
-                .take(command_id)
+                .insert(command_id)
             {
                 continue;
             }
@@ -497,8 +501,10 @@ impl Machine {
                 Ok(command) if self.is_renewal_outdated(&command, clock) => {
                     Answer::Refused(Refusal::Outdated)
                 }
-                Ok(command) => self.renew(&command, clock),
-                Err(error) => Answer::Refused(Refusal::Invalid { what: error.what() }),
+                Ok(command) => self.apply_renewal(&command, clock),
+                Err(error) => Answer::Refused(Refusal::Invalid {
+                    what: error.message(),
+                }),
             };
             events.push(Event::Answered { command_id, answer });
         }

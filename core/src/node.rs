@@ -163,7 +163,7 @@ pub struct InitialState {
 
 impl InitialState {
     /// The initial state of a cluster that begins with `config`.
-    pub fn of(config: &Config, fence_floor: Fence) -> Self {
+    pub fn from_config(config: &Config, fence_floor: Fence) -> Self {
         Self {
             genesis: config.shared().clone(),
             fence_floor,
@@ -232,9 +232,9 @@ impl Node {
         let start_note = log_codec::encode_start(origin.fence_floor, Level::LATEST);
         let mut snapshots = Snapshots::new(None);
         let mut replica = Replica::boot(config.clone(), recovered, seed, start_note, now);
-        let form = StateScope::of(replica.config().membership(), config.me());
-        let mut machine = Machine::seeded(seed).in_cluster(origin.genesis);
-        machine = machine.in_form(form);
+        let form = StateScope::for_node(replica.config().membership(), config.me());
+        let mut machine = Machine::with_seed(seed).with_genesis(origin.genesis);
+        machine = machine.with_scope(form);
         if let Some(restored) = snapshot {
             let (id, found) = (restored.id, restored.machine);
             assert!(
@@ -242,7 +242,7 @@ impl Node {
                 "what a snapshot holds is decided"
             );
             assert!(
-                found.form() == form,
+                found.scope() == form,
                 "a server restores what its role in the epoch of its superblock keeps"
             );
             for (id, chunks) in restored.older.into_iter().chain([(id, restored.chunks)]) {
@@ -250,10 +250,10 @@ impl Node {
             }
             snapshots = Snapshots::new(Some(id));
             machine = found;
-            replica.hear_applied(machine.stamp(), machine.started());
-            replica.end_epoch(machine.shared().membership());
+            replica.on_applied(machine.stamp(), machine.last_leader_start());
+            replica.end_epoch(machine.shared_config().membership());
         } else if form == StateScope::Full {
-            machine.expect(log_bytes);
+            machine.reserve_for_log(log_bytes);
         }
         let (config, decided) = (replica.config().clone(), replica.decided());
         assert!(
@@ -295,7 +295,7 @@ impl Node {
             now,
         };
         if node.machine.applied() > Slot::default() {
-            node.note_digest();
+            node.record_digest();
         }
         node
     }
@@ -304,12 +304,12 @@ impl Node {
     /// that must have been restored with the same limits.
     #[must_use]
     pub fn with_limits(mut self, limits: NodeLimits) -> Self {
-        if self.replica.snapshot().is_none() {
-            let (genesis, form) = (self.machine.shared().clone(), self.machine.form());
-            let machine = Machine::configured(limits.machine, self.seed);
-            self.machine = machine.in_cluster(genesis).in_form(form);
+        if self.replica.newest_snapshot().is_none() {
+            let (genesis, form) = (self.machine.shared_config().clone(), self.machine.scope());
+            let machine = Machine::with_limits_and_seed(limits.machine, self.seed);
+            self.machine = machine.with_genesis(genesis).with_scope(form);
         }
-        self.replica.bound(limits.window, limits.bounds);
+        self.replica.set_bounds(limits.window, limits.bounds);
         self.disk_reads = DiskReads::new(limits.budget, self.replica.decided(), self.now);
         self.limits = limits;
         self
@@ -325,10 +325,10 @@ impl Node {
         }
         let earlier = out.len();
         core::mem::swap(&mut self.out, out);
-        self.take(input);
-        self.settle();
+        self.dispatch_input(input);
+        self.run_effects_and_apply();
         self.store_level();
-        self.announce();
+        self.announce_config();
         self.work.count_step(self.out.len() - earlier);
         core::mem::swap(&mut self.out, out);
     }
@@ -365,12 +365,13 @@ impl Node {
             applied: self.machine.applied(),
             machine: &self.machine,
             time: self.agreed_time(),
-            agreeing: self.digests.agreeing(),
-            gives_locks: self.not_ready().is_none() && self.replica.space() == DiskSpace::Enough,
-            waits_since: self.pending.oldest(),
+            agreeing: self.digests.agreeing_peer_count(),
+            gives_locks: self.not_ready_reason().is_none()
+                && self.replica.disk_space() == DiskSpace::Enough,
+            waits_since: self.pending.oldest_arrival(),
             queued: [
-                self.pending.commands(),
-                self.pending.waiters(),
+                self.pending.command_count(),
+                self.pending.waiter_count(),
                 self.reads.len() + self.reads.backlog_len(),
                 self.watches.len(),
             ],
@@ -404,13 +405,13 @@ impl Node {
         })
     }
 
-    fn take(&mut self, input: Input) {
+    fn dispatch_input(&mut self, input: Input) {
         let now = self.now;
         match input {
             Input::Tick => self.tick(),
             Input::Flush => {
                 self.flush();
-                self.end_round();
+                self.end_read_round();
                 self.applying.end_round();
             }
             Input::Peer {
@@ -419,11 +420,12 @@ impl Node {
                 mut message,
             } => {
                 if let Message::Ping { mark, digest, .. } = &message {
-                    self.readiness.hear(now, from, *mark, self.machine.shared());
-                    self.hear_digest(from, boot, *digest);
+                    self.readiness
+                        .on_ping(now, from, *mark, self.machine.shared_config());
+                    self.on_peer_digest(from, boot, *digest);
                 }
                 if let Message::Forward { proposals } = &mut message {
-                    self.admit(from, proposals);
+                    self.refuse_new_work_if_disk_low(from, proposals);
                 }
                 self.replica
                     .on_message(now, from, boot, message, &mut self.effects);
@@ -431,34 +433,34 @@ impl Node {
             Input::Link { peer, up } => self.replica.on_link(now, peer, up, &mut self.effects),
             Input::Durable { through } => {
                 self.replica.on_durable(now, through);
-                self.outbox.durable(through, &mut self.out);
+                self.outbox.on_records_durable(through, &mut self.out);
             }
             Input::Promised { ballot } => {
-                self.outbox.promised(ballot, &mut self.out);
+                self.outbox.on_promise_durable(ballot, &mut self.out);
                 self.replica
                     .on_promise_durable(now, ballot, &mut self.effects);
             }
             Input::LevelStored { level } => self.on_level_stored(level),
-            Input::Loaded { first, entries } => self.loaded(first, entries),
-            Input::Space { space } => self.space(space),
-            Input::ChunkStored { slot, index } => self.chunk_stored(slot, index),
-            Input::SnapshotDurable { id } => self.snapshot_durable(id, None),
-            Input::SnapshotRestored { id, machine } => self.snapshot_durable(id, Some(machine)),
-            Input::SnapshotBad { id } => self.snapshot_bad(id),
-            Input::SnapshotFailed { id } => self.snapshot_failed(id),
-            Input::ChunkLoaded { id, index, bytes } => self.chunk_loaded(id, index, bytes),
+            Input::Loaded { first, entries } => self.on_entries_loaded(first, entries),
+            Input::Space { space } => self.on_disk_space(space),
+            Input::ChunkStored { slot, index } => self.on_chunk_stored(slot, index),
+            Input::SnapshotDurable { id } => self.on_snapshot_durable(id, None),
+            Input::SnapshotRestored { id, machine } => self.on_snapshot_durable(id, Some(machine)),
+            Input::SnapshotBad { id } => self.on_snapshot_invalid(id),
+            Input::SnapshotFailed { id } => self.on_snapshot_failed(id),
+            Input::ChunkLoaded { id, index, bytes } => self.on_chunk_loaded(id, index, bytes),
             Input::HandOver { to } => self.replica.on_hand_over(now, to, &mut self.effects),
             Input::Secrets {
                 secrets,
                 authorities,
-            } => self.rotated(&secrets, authorities),
+            } => self.on_keys_rotated(&secrets, authorities),
             Input::Stop => {
                 self.readiness.draining = true;
                 self.replica.on_stop(now, &mut self.effects);
             }
-            Input::Request { tag, request } => self.request(tag, request),
-            Input::Gone { tag, returns } => self.gone(tag, returns),
-            Input::Closed { conn } => self.closed(conn),
+            Input::Request { tag, request } => self.on_request(tag, request),
+            Input::Gone { tag, returns } => self.on_caller_disconnected(tag, returns),
+            Input::Closed { conn } => self.on_connection_closed(conn),
             Input::Congestion { conn, is_congested } => self.on_congestion(conn, is_congested),
         }
     }
@@ -466,7 +468,7 @@ impl Node {
     fn tick(&mut self) {
         self.replica.on_tick(self.now, &mut self.effects);
         self.tick_applying();
-        self.tick_leader();
+        self.tick_leader_status();
         self.tick_departures();
         self.continue_reauthorizing();
         self.continue_session_checks();
@@ -479,32 +481,34 @@ impl Node {
     }
 
     fn flush(&mut self) {
-        self.want_stamp();
-        self.leave_earlier();
-        if self.replica.is_ending() || self.replica.leads() && !self.machine.shared().is_settled() {
-            let (shared, applied) = (self.machine.shared(), self.machine.applied());
+        self.request_time_entry_if_due();
+        self.abandon_pre_restart_tickets();
+        if self.replica.is_ending_epoch()
+            || self.replica.is_leader() && !self.machine.shared_config().has_no_planned_change()
+        {
+            let (shared, applied) = (self.machine.shared_config(), self.machine.applied());
             self.replica
                 .change_voters(shared, applied, &mut self.effects);
         }
         self.flush_reads();
         self.flush_replica();
         let last = self.pending.last_command_id();
-        self.settle();
+        self.run_effects_and_apply();
         // A leader decides entries in a flush. The commands that follow from them, such as the confirm
         // of an offer, would otherwise wait for the next input.
         if self.pending.last_command_id() != last {
             self.flush_replica();
-            self.settle();
+            self.run_effects_and_apply();
         }
-        self.sweep();
+        self.produce_snapshot_slice();
     }
 
     /// Performs the effects that the replica requested and applies decided entries, until nothing
     /// is left to do.
-    fn settle(&mut self) {
+    fn run_effects_and_apply(&mut self) {
         loop {
             for effect in core::mem::take(&mut self.effects) {
-                self.perform(effect);
+                self.perform_effect(effect);
             }
             self.dismiss_expired_keys();
             self.apply_decided();
@@ -515,46 +519,50 @@ impl Node {
         }
     }
 
-    fn perform(&mut self, effect: Effect) {
+    fn perform_effect(&mut self, effect: Effect) {
         match effect {
             Effect::Send { to, message, until } => {
                 self.outbox
-                    .until(until, Output::Send { to, message }, &mut self.out);
+                    .send_when_durable(until, Output::Send { to, message }, &mut self.out);
             }
             Effect::Append { number, record } => self.out.push(Output::Append { number, record }),
             Effect::Promise { ballot, membership } => {
                 self.out.push(Output::Promise { ballot, membership });
             }
-            Effect::Load { peer, from } => self.disk_reads.want_entries(peer, from),
-            Effect::LoadChunk { peer, id, index } => self.disk_reads.want_chunk(peer, id, index),
-            Effect::Receive(chunk) => self.receive(chunk),
-            Effect::Abandon { id } => self.abandon(id),
-            Effect::Refused { numbers, reason } => self.refused(&numbers, reason),
-            Effect::Unsent { numbers } => self.pending.unsent(&numbers),
+            Effect::Load { peer, from } => self.disk_reads.queue_entries_request(peer, from),
+            Effect::LoadChunk { peer, id, index } => {
+                self.disk_reads.queue_chunk_request(peer, id, index)
+            }
+            Effect::Receive(chunk) => self.on_chunk_fetched(chunk),
+            Effect::Abandon { id } => self.abandon_snapshot(id),
+            Effect::Refused { numbers, reason } => self.on_proposals_refused(&numbers, reason),
+            Effect::Unsent { numbers } => self.pending.mark_unsent(&numbers),
             Effect::ReadAt { nonce, slot, stamp } => {
-                self.reads.answered(nonce, (slot, stamp), self.now);
+                self.reads.on_read_index(nonce, (slot, stamp), self.now);
                 self.answer_reads();
             }
             Effect::Decided { slot, took, traces } => {
-                self.report(OperatorEvent::Decided { slot, took, traces })
+                self.report_event(OperatorEvent::Decided { slot, took, traces })
             }
             Effect::Leading { ballot } => {
-                self.report(OperatorEvent::Leading { ballot });
-                self.new_leader();
+                self.report_event(OperatorEvent::Leading { ballot });
+                self.on_new_leader();
             }
             Effect::Following { leader } => {
-                self.report(OperatorEvent::Following { leader });
+                self.report_event(OperatorEvent::Following { leader });
                 if leader.is_some() {
-                    self.new_leader();
+                    self.on_new_leader();
                 }
             }
-            Effect::HandingOver { to, why } => self.report(OperatorEvent::HandingOver { to, why }),
-            Effect::ClockOff { node, ahead_ms } => {
-                self.report(OperatorEvent::ClockOff { node, ahead_ms })
+            Effect::HandingOver { to, why } => {
+                self.report_event(OperatorEvent::HandingOver { to, why })
             }
-            Effect::KeepsLeading { to } => self.report(OperatorEvent::KeepsLeading { to }),
+            Effect::ClockOff { node, ahead_ms } => {
+                self.report_event(OperatorEvent::ClockOff { node, ahead_ms })
+            }
+            Effect::KeepsLeading { to } => self.report_event(OperatorEvent::KeepsLeading { to }),
             Effect::Reverted { peer, acked, upto } => {
-                self.report(OperatorEvent::Reverted { peer, acked, upto })
+                self.report_event(OperatorEvent::Reverted { peer, acked, upto })
             }
             Effect::TwoValues { slot, ballot } => self.halt(HaltReason::TwoValues { slot, ballot }),
         }
@@ -565,11 +573,11 @@ impl Node {
     }
 
     /// Answers a request that got no answer from the log.
-    fn fail(&mut self, tag: Tag, failure: Failure) {
+    fn reply_failure(&mut self, tag: Tag, failure: Failure) {
         self.reply(tag, Reply::Failed(failure));
     }
 
-    fn report(&mut self, event: OperatorEvent) {
+    fn report_event(&mut self, event: OperatorEvent) {
         self.out.push(Output::Event(event));
     }
 

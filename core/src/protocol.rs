@@ -12,7 +12,6 @@ pub mod session_name;
 pub mod tags;
 pub mod worker_request;
 
-/// A length as a number of 64 bits.
-pub(crate) fn u64_of(len: usize) -> u64 {
+pub(crate) fn len_to_u64(len: usize) -> u64 {
     u64::try_from(len).unwrap_or(u64::MAX)
 }

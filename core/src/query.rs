@@ -19,8 +19,8 @@ pub use crate::protocol::worker_request::ChannelOrder;
 use alloc::vec::Vec;
 use bytes::Bytes;
 pub use event_query::{EventQuery, Scope, event_page};
-pub use limits_and_queues::{ItemQuery, LimitQuery, Paging, RowPage, items, limits};
-pub(crate) use lock_list::len_of_lock;
+pub use limits_and_queues::{ItemQuery, LimitQuery, Paging, RowPage, item_page, limit_page};
+pub(crate) use lock_list::lock_text_bytes;
 pub use order::Order;
 pub(crate) use reader::{QueryProgress, QueryReader};
 pub use session_query::{SessionContents, SessionPage, SessionQuery, TicketPage, TicketQuery};
@@ -62,7 +62,7 @@ pub fn verify(
     fence: Fence,
     now: ClusterTime,
 ) -> Verdict {
-    machine.verdict(zone, key, fence, now)
+    machine.verify_grant(zone, key, fence, now)
 }
 
 /// Selects the locks of a list, their order and the page.
@@ -93,12 +93,14 @@ pub struct Listing {
 pub fn list(machine: &Machine, zone: ZoneId, listing: &Listing, now: ClusterTime) -> Page {
     let sight = PermittedLocks::ALL;
     let reader = QueryReader::new(machine, zone, &sight, now);
-    QueryProgress::at_once(|progress, budget| reader.locks(listing, progress, budget))
+    QueryProgress::run_to_completion(|progress, budget| {
+        reader.poll_locks(listing, progress, budget)
+    })
 }
 
 /// How often a selector reads a key at most, if there is one.
-fn terms(selector: Option<&Selector>) -> usize {
-    selector.map_or(0, Selector::terms)
+fn selector_term_count(selector: Option<&Selector>) -> usize {
+    selector.map_or(0, Selector::term_count)
 }
 
 /// Whether a key begins with `prefix`, and the selector matches it if there is one. A key with
@@ -107,7 +109,7 @@ fn terms(selector: Option<&Selector>) -> usize {
 fn is_selected(key: &[u8], prefix: &[u8], selector: Option<&Selector>) -> bool {
     key.starts_with(prefix)
         && selector.is_none_or(|selector| selector.matches(key))
-        && (!is_reserved(key) || selector.is_some_and(Selector::names_reserved))
+        && (!is_reserved(key) || selector.is_some_and(Selector::has_reserved_name))
 }
 
 /// A selector that matches the same keys as `selector`, and with which lists also have the locks of
@@ -122,17 +124,17 @@ pub fn including_reserved(selector: Option<&Selector>) -> Option<Selector> {
 }
 
 /// As many items as one page takes, and whether more follow.
-fn page<T>(
+fn take_page<T>(
     limit: usize,
     all: impl Iterator<Item = T>,
     len_of: fn(&T) -> usize,
     budget: &mut ReadBudget,
 ) -> (Vec<T>, bool) {
-    page_within((PAGE_BYTES, limit), all, len_of, budget)
+    take_page_within((PAGE_BYTES, limit), all, len_of, budget)
 }
 
-/// Like [`page`], but ends the page when its texts are longer than `bytes`.
-fn page_within<T>(
+/// Like [`take_page`], but ends the page when its texts are longer than `bytes`.
+fn take_page_within<T>(
     (bytes, limit): (usize, usize),
     mut all: impl Iterator<Item = T>,
     len_of: fn(&T) -> usize,
@@ -144,7 +146,7 @@ fn page_within<T>(
             return (page, false);
         };
         let own = len_of(&one);
-        budget.count_row(own);
+        budget.charge_row(own);
         len += own;
         page.push(one);
     }
@@ -155,7 +157,7 @@ impl Listing {
     /// Selects the page after the lock `last`, whose queue had the length `waiting` when it was
     /// listed. It may have another length by then.
     pub fn go_on_behind(&mut self, last: Key, waiting: u64) {
-        self.order = self.order.behind(waiting);
+        self.order = self.order.with_cursor_queue_len(waiting);
         self.after = Some(last);
     }
 }

@@ -165,15 +165,15 @@ impl Replica {
         // If the log has no accept left, the server may have followed the leader that it promised.
         let followed = recovered.followed.unwrap_or(recovered.promised);
         if let Some(membership) = recovered.membership {
-            config = Config::seen_by(config.me(), config.shared().clone(), membership);
+            config = Config::with_membership(config.me(), config.shared().clone(), membership);
         }
         // A leader of an earlier epoch does not count: the quorums of two epochs need not
         // intersect.
-        let followed = followed.max(Ballot::opening(config.epoch()));
+        let followed = followed.max(Ballot::epoch_floor(config.epoch()));
         let election = ElectionState::new(now, recovered.promised, followed);
         let peers = config.peers().map(|node| (node, Peer::default())).collect();
         let mut log = MemoryLog::new(config.membership(), recovered.decided, recovered.accepted);
-        log.hear_start(Some(recovered.started));
+        log.record_leader_start(Some(recovered.started));
         let mut replica = Self {
             rng: Rng::new(seed),
             now,
@@ -202,14 +202,14 @@ impl Replica {
             told: None,
             config,
         };
-        replica.look_for_stop();
+        replica.end_epoch_if_stopped();
         replica
     }
 
     /// Takes over a new version of the shared configuration. The voters change only with the epoch.
-    pub fn learn_shared(&mut self, shared: SharedConfig) {
-        self.config.learn(shared);
-        self.meet_peers();
+    pub fn update_shared_config(&mut self, shared: SharedConfig) {
+        self.config.set_shared(shared);
+        self.update_peers();
     }
 
     /// The configuration that this server uses.
@@ -218,7 +218,7 @@ impl Replica {
     }
 
     /// Adds new members to the known peers, and removes those that are gone.
-    fn meet_peers(&mut self) {
+    fn update_peers(&mut self) {
         let config = &self.config;
         let all: Vec<NodeId> = config.peers().collect();
         self.peers.retain(|node, _| all.contains(node));
@@ -226,7 +226,7 @@ impl Replica {
             self.peers.entry(*node).or_default();
         }
         if let Role::Leading(leading) = &mut self.role {
-            leading.meet_peers(&all);
+            leading.update_peers(&all);
         }
     }
 
@@ -234,14 +234,14 @@ impl Replica {
     pub fn on_tick(&mut self, now: HostTime, out: &mut Vec<Effect>) {
         assert!(now >= self.now, "the host's clock does not go back");
         self.now = now;
-        if self.rounds.due(now) {
-            self.start_round(out);
+        if self.rounds.is_due(now) {
+            self.start_ping_round(out);
         }
         self.tick_leader(out);
         self.tick_outranked(out);
         self.tick_hand_over(out);
         self.tick_election(out);
-        self.tick_transfer(out);
+        self.tick_snapshot_transfer(out);
         self.tick_catchup(out);
     }
 
@@ -253,7 +253,7 @@ impl Replica {
         waits
             .chain(self.transfer.wake_at())
             .chain(self.deferred.wake_at())
-            .chain(leading.and_then(|leading| leading.gathers_until(self.now)))
+            .chain(leading.and_then(|leading| leading.batching_deadline(self.now)))
             .fold(next, HostTime::min)
     }
 
@@ -278,13 +278,13 @@ impl Replica {
                 boot,
                 ..Peer::default()
             };
-            self.peer_restarted(from);
+            self.on_peer_restarted(from);
         }
-        self.dispatch(from, message, out);
+        self.dispatch_message(from, message, out);
     }
 
     #[rustfmt::skip]
-    fn dispatch(&mut self, from: NodeId, message: Message, out: &mut Vec<Effect>) {
+    fn dispatch_message(&mut self, from: NodeId, message: Message, out: &mut Vec<Effect>) {
         match message {
             Message::Ping { round, beat, decided, mark: _, digest: _ } => self.on_ping(from, round, beat, decided, out),
             Message::Pong { round, promised, beat, decided, clock_ns, fitness } =>
@@ -329,20 +329,20 @@ impl Replica {
             "only what was appended can be durable"
         );
         self.durable = through;
-        self.disk.durable(through, self.now);
+        self.disk.on_durable(through, self.now);
         if let Role::Leading(leading) = &mut self.role {
-            leading.own_durable(through);
+            leading.on_local_durable(through);
         }
     }
 
     /// Proposes and sends what has been gathered. The host calls it when it has no more input at
     /// hand. All commands count as equal.
     pub fn on_flush(&mut self, now: HostTime, out: &mut Vec<Effect>) {
-        self.on_flush_by(now, &|_| (Lane::default(), 1), out);
+        self.on_flush_with_lanes(now, &|_| (Lane::default(), 1), out);
     }
 
     /// Like [`Self::on_flush`], for a caller that can tell the commands apart.
-    pub(crate) fn on_flush_by(
+    pub(crate) fn on_flush_with_lanes(
         &mut self,
         now: HostTime,
         lane_and_cost: LaneAndCost<'_>,
@@ -355,23 +355,23 @@ impl Replica {
         self.flush_reads(out);
         self.flush_replication(out);
         self.flush_hand_over(out);
-        self.turn_epoch(out);
+        self.begin_epoch_if_durable(out);
         self.flush_deferred(out);
     }
 
     /// Tells the replica that the log is applied up to an entry with this stamp, so agreed time
     /// goes on from there (rule 19). `started` names the latest leader that began in the applied
     /// log.
-    pub fn hear_applied(&mut self, stamp: ClusterTime, started: LeadershipStart) {
-        self.log.hear_start(Some(started));
-        self.election.settle(stamp);
+    pub fn on_applied(&mut self, stamp: ClusterTime, started: LeadershipStart) {
+        self.log.record_leader_start(Some(started));
+        self.election.on_entry_decided(stamp);
         if let Role::Leading(leading) = &mut self.role {
-            leading.clock.raise(stamp);
+            leading.clock.advance_to(stamp);
         }
     }
 
     /// Sets the digest of this server's state that the next pings carry.
-    pub const fn tell_digest(&mut self, digest: StateDigest) {
+    pub const fn set_digest(&mut self, digest: StateDigest) {
         self.digest = Some(digest);
     }
 
@@ -379,9 +379,9 @@ impl Replica {
     pub fn on_link(&mut self, now: HostTime, peer: NodeId, up: bool, out: &mut Vec<Effect>) {
         self.now = self.now.max(now);
         if up {
-            self.ping(peer, out);
+            self.send_ping(peer, out);
         } else if self.leader() == Some(peer) {
-            self.election.suspect_now();
+            self.election.suspect_leader();
         }
     }
 
@@ -393,8 +393,9 @@ impl Replica {
                 .has_quorum(self.now)
                 .then_some(leading.ballot().node),
             Role::Following => {
-                let beat = self.election.freshest();
-                let alive = beat.ballot != Ballot::ZERO && !self.election.suspects(self.now);
+                let beat = self.election.freshest_beat();
+                let alive =
+                    beat.ballot != Ballot::ZERO && !self.election.is_leader_suspected(self.now);
                 (alive && beat.ballot.node != self.config.me()).then_some(beat.ballot.node)
             }
             Role::Polling(_) | Role::Preparing(_) => None,
@@ -402,26 +403,27 @@ impl Replica {
     }
 
     /// The latest start of a peer that this server heard of. `None` for this server itself.
-    pub fn start_of(&self, node: NodeId) -> Option<Boot> {
+    pub fn peer_boot(&self, node: NodeId) -> Option<Boot> {
         self.peers.get(&node).map(|peer| peer.boot)
     }
 
     /// The latest agreed time that this server has heard of.
-    pub fn time_heard(&self) -> ClusterTime {
-        let read = self.stamp_read().map(|(stamp, _)| stamp);
-        read.unwrap_or_default().max(self.election.heard().stamp)
+    pub fn latest_agreed_time(&self) -> ClusterTime {
+        let read = self.last_leader_time().map(|(stamp, _)| stamp);
+        read.unwrap_or_default()
+            .max(self.election.reportable_time().stamp)
     }
 
     /// Whether this server leads, with or without a majority. [`Self::leader`] tells whether it has
     /// one.
-    pub const fn leads(&self) -> bool {
+    pub const fn is_leader(&self) -> bool {
         matches!(self.role, Role::Leading(_))
     }
 
     /// Whether this server leads and a majority answered lately. Without a majority it takes no
     /// proposals or reads, and goes on with those it has.
-    pub(crate) fn leads_a_quorum(&self) -> bool {
-        self.leads() && self.leader().is_some()
+    pub(crate) fn is_leader_with_quorum(&self) -> bool {
+        self.is_leader() && self.leader().is_some()
     }
 
     /// The ballot that this server leads, prepares or follows.
@@ -429,7 +431,7 @@ impl Replica {
         match &self.role {
             Role::Leading(leading) => leading.ballot(),
             Role::Preparing(preparing) => preparing.ballot(),
-            Role::Following | Role::Polling(_) => self.election.freshest().ballot,
+            Role::Following | Role::Polling(_) => self.election.freshest_beat().ballot,
         }
     }
 
@@ -459,8 +461,8 @@ impl Replica {
     }
 
     /// Replaces the default bounds of `base/limits.rs`.
-    pub fn bound(&mut self, window: LogWindow, bounds: ReplicaBounds) {
-        self.log.bound_window(window);
+    pub fn set_bounds(&mut self, window: LogWindow, bounds: ReplicaBounds) {
+        self.log.set_window(window);
         self.bounds = bounds;
     }
 
@@ -470,7 +472,7 @@ impl Replica {
     }
 
     /// The last record appended, and the last one known to be durable.
-    pub const fn records(&self) -> (RecordNo, RecordNo) {
+    pub const fn record_progress(&self) -> (RecordNo, RecordNo) {
         (self.records, self.durable)
     }
 
@@ -486,21 +488,21 @@ impl Replica {
 
     /// Returns to following. A leader's open proposals stay accepted, because the next leader may
     /// find them chosen. Proposals that never got a slot are refused.
-    fn follow(&mut self, out: &mut Vec<Effect>) {
+    fn become_follower(&mut self, out: &mut Vec<Effect>) {
         if let Role::Leading(leading) = core::mem::replace(&mut self.role, Role::Following) {
-            self.reads.forget();
-            self.refuse_all(*leading, out);
+            self.reads.clear();
+            self.refuse_queued_proposals(*leading, out);
         }
-        self.election.rest(self.now, &mut self.rng);
-        self.tell_leader(out);
+        self.election.back_off(self.now, &mut self.rng);
+        self.report_leader_change(out);
     }
 
-    fn tell_leader(&mut self, out: &mut Vec<Effect>) {
+    fn report_leader_change(&mut self, out: &mut Vec<Effect>) {
         let leader = self.leader();
         let told = leader.map(|_| self.ballot());
         if told != self.told {
             self.told = told;
-            out.push(match told.filter(|_| self.leads()) {
+            out.push(match told.filter(|_| self.is_leader()) {
                 Some(ballot) => Effect::Leading { ballot },
                 None => Effect::Following { leader },
             });

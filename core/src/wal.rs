@@ -69,7 +69,7 @@ pub struct LogIdentity {
 
 impl LogIdentity {
     /// The initial value of a segment's chained checksum and of its header checksums.
-    fn seed(&self, segment: SegmentNo) -> u32 {
+    fn checksum_seed(&self, segment: SegmentNo) -> u32 {
         let mut hasher = Hasher::new();
         hasher.update(&self.cluster.0);
         hasher.update(&self.node.get().to_le_bytes());
@@ -114,7 +114,7 @@ impl SegmentSizes {
     /// The size of segment `number`. Each is twice as large as the one before, up to the final
     /// size. So a first start can make a few ahead without a wait, and no segment is far larger
     /// than those that fill up while it is made.
-    pub fn of(&self, number: SegmentNo) -> u64 {
+    pub fn segment_bytes(&self, number: SegmentNo) -> u64 {
         let before = u32::try_from(number.before().get()).unwrap_or(u32::MAX);
         let factor = 2_u64.saturating_pow(before);
         match before {

@@ -32,27 +32,27 @@ use tenure_core::wal::snapshot::SnapshotEncoder;
 const SESSION: SessionId = SessionId::new(0x55);
 
 fn main() -> io::Result<()> {
-    peer()?;
-    streams("requests", "client_requests.txt")?;
-    streams("answers", "client_answers.txt")?;
-    command()?;
-    limits_and_queues()?;
-    config()?;
-    text()?;
-    choices("snapshot", 1, 12, 400)?;
-    contents()?;
-    choices("superblock", 2, 16, 40)?;
-    choices("wal", 6, 9, 220)?;
-    snapshot_files()
+    add_peer_inputs()?;
+    add_stream_inputs("requests", "client_requests.txt")?;
+    add_stream_inputs("answers", "client_answers.txt")?;
+    add_command_inputs()?;
+    add_limit_and_queue_inputs()?;
+    add_config_inputs()?;
+    add_text_inputs()?;
+    add_random_inputs("snapshot", 1, 12, 400)?;
+    add_snapshot_inputs()?;
+    add_random_inputs("superblock", 2, 16, 40)?;
+    add_random_inputs("wal", 6, 9, 220)?;
+    add_snapshot_file_inputs()
 }
 
-fn root() -> PathBuf {
+fn crate_root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("..")
 }
 
 /// Adds an input. One that is there stays, because it may be in the format of an earlier version.
-fn write(target: &str, name: &str, bytes: &[u8]) -> io::Result<()> {
-    let folder = root().join("fuzz/corpus").join(target);
+fn add_input(target: &str, name: &str, bytes: &[u8]) -> io::Result<()> {
+    let folder = crate_root().join("fuzz/corpus").join(target);
     fs::create_dir_all(&folder)?;
     match File::create_new(folder.join(name)) {
         Err(error) if error.kind() == io::ErrorKind::AlreadyExists => Ok(()),
@@ -61,16 +61,16 @@ fn write(target: &str, name: &str, bytes: &[u8]) -> io::Result<()> {
 }
 
 /// The names and bytes in a file of golden vectors.
-fn vectors(file: &str) -> io::Result<Vec<(String, Vec<u8>)>> {
-    let text = fs::read_to_string(root().join("tests/vectors").join(file))?;
+fn read_vectors(file: &str) -> io::Result<Vec<(String, Vec<u8>)>> {
+    let text = fs::read_to_string(crate_root().join("tests/vectors").join(file))?;
     let lines = text.lines().filter(|line| !line.starts_with('#'));
     let named = lines.filter_map(|line| line.split_once(' '));
     Ok(named
-        .map(|(name, hex)| (name.to_owned(), unhex(hex)))
+        .map(|(name, hex)| (name.to_owned(), decode_hex(hex)))
         .collect())
 }
 
-fn unhex(hex: &str) -> Vec<u8> {
+fn decode_hex(hex: &str) -> Vec<u8> {
     let digits = hex.as_bytes().chunks(2);
     let byte = |pair: &[u8]| {
         let pair = str::from_utf8(pair).expect("vectors are ASCII");
@@ -80,17 +80,17 @@ fn unhex(hex: &str) -> Vec<u8> {
 }
 
 /// All frames, each alone and together as one connection, with wrong lengths and lists.
-fn peer() -> io::Result<()> {
-    let frames = vectors("peer.txt")?;
+fn add_peer_inputs() -> io::Result<()> {
+    let frames = read_vectors("peer.txt")?;
     let mut stream = Vec::new();
     for (name, frame) in &frames {
-        write("peer", name, frame)?;
+        add_input("peer", name, frame)?;
         stream.extend_from_slice(frame);
     }
-    write("peer", "a_connection", &stream)?;
+    add_input("peer", "a_connection", &stream)?;
     let mut huge = stream.clone();
     huge[..4].fill(0xff);
-    write("peer", "length_of_4_gib", &huge)?;
+    add_input("peer", "length_of_4_gib", &huge)?;
     let (_, promise) = frames
         .iter()
         .find(|(name, _)| name == "promise")
@@ -98,7 +98,7 @@ fn peer() -> io::Result<()> {
     for at in 57..70 {
         let mut long = promise.clone();
         long.splice(at..=at, [0xff, 0xff, 0xff, 0xff, 0x0f]);
-        write("peer", &format!("promise_long_number_at_{at}"), &long)?;
+        add_input("peer", &format!("promise_long_number_at_{at}"), &long)?;
     }
     // A number in more bytes than necessary, which is another encoding of the same message.
     for (name, frame) in &frames {
@@ -106,7 +106,7 @@ fn peer() -> io::Result<()> {
         if let Some(at) = small.filter(|_| !name.starts_with("hello")) {
             let mut needless = frame.clone();
             needless.splice(at..=at, [frame[at] | 0x80, 0]);
-            write("peer", &format!("{name}_needless_byte"), &needless)?;
+            add_input("peer", &format!("{name}_needless_byte"), &needless)?;
         }
     }
     Ok(())
@@ -114,22 +114,22 @@ fn peer() -> io::Result<()> {
 
 /// All commands, each alone and together as one connection, in pieces of some bytes. Also long
 /// strings.
-fn streams(target: &str, file: &str) -> io::Result<()> {
+fn add_stream_inputs(target: &str, file: &str) -> io::Result<()> {
     let mut stream = vec![13];
-    for (index, (name, bytes)) in vectors(file)?.into_iter().enumerate() {
+    for (index, (name, bytes)) in read_vectors(file)?.into_iter().enumerate() {
         let piece = u8::try_from(index * 7 % 64).expect("it is below 64");
-        write(target, &name, &[&[piece], &*bytes].concat())?;
+        add_input(target, &name, &[&[piece], &*bytes].concat())?;
         stream.extend_from_slice(&bytes);
     }
-    write(target, "a_connection", &stream)?;
-    write(target, "string_of_4_gib", b"\x05\xa0\x01\xff\xff\xff\xff")?;
-    write(
+    add_input(target, "a_connection", &stream)?;
+    add_input(target, "string_of_4_gib", b"\x05\xa0\x01\xff\xff\xff\xff")?;
+    add_input(
         target,
         "string_of_16_eib",
         &[&[5, 0xb0, 1], &[0xff; 8][..]].concat(),
     )?;
-    write(target, "stream_64", b"\x05\x20\x02\0\0\0\x40")?;
-    write(
+    add_input(target, "stream_64", b"\x05\x20\x02\0\0\0\x40")?;
+    add_input(
         target,
         "later_commands",
         b"\x05\x3f\xff12345678\x7f\xff\xcf\xff\x70\x16",
@@ -137,30 +137,30 @@ fn streams(target: &str, file: &str) -> io::Result<()> {
 }
 
 /// The golden requests, answers, commands and snapshot of limits and work queues.
-fn limits_and_queues() -> io::Result<()> {
+fn add_limit_and_queue_inputs() -> io::Result<()> {
     let targets = ["requests", "answers"].into_iter().cycle();
-    for (target, (name, bytes)) in targets.zip(vectors("client_work.txt")?) {
-        write(target, &name, &[&[13], &*bytes].concat())?;
+    for (target, (name, bytes)) in targets.zip(read_vectors("client_work.txt")?) {
+        add_input(target, &name, &[&[13], &*bytes].concat())?;
     }
-    for (name, bytes) in vectors("work_queues.txt")? {
+    for (name, bytes) in read_vectors("work_queues.txt")? {
         match &*name {
-            "snapshot" => write("snapshot", "work_queues", &[&[1], &*bytes].concat())?,
-            name => write("command", name, &bytes)?,
+            "snapshot" => add_input("snapshot", "work_queues", &[&[1], &*bytes].concat())?,
+            name => add_input("command", name, &bytes)?,
         }
     }
-    for (name, bytes) in vectors("commands_level_3.txt")? {
-        write("command", &name, &bytes)?;
+    for (name, bytes) in read_vectors("commands_level_3.txt")? {
+        add_input("command", &name, &bytes)?;
     }
     Ok(())
 }
 
 /// Files of snapshots, and copies with a wrong value in each number.
-fn snapshot_files() -> io::Result<()> {
+fn add_snapshot_file_inputs() -> io::Result<()> {
     let cluster = ClusterId(*b"0123456789abcdef");
     let file = |chunks: &[&[u8]]| {
         let (mut encoder, mut file) = SnapshotEncoder::begin(cluster, Slot::new(7));
         for chunk in chunks {
-            file.extend_from_slice(&encoder.chunk(chunk));
+            file.extend_from_slice(&encoder.add_chunk(chunk));
             file.extend_from_slice(chunk);
         }
         let (end, _) = encoder.finish(0x0102_0304_0506_0708);
@@ -168,22 +168,22 @@ fn snapshot_files() -> io::Result<()> {
         file
     };
     let whole = file(&[b"first", b"", &[0x5a; 300]]);
-    write("snapshot_file", "no_chunks", &file(&[]))?;
-    write("snapshot_file", "empty_chunks", &file(&[&[][..]; 40]))?;
-    write("snapshot_file", "three_chunks", &whole)?;
-    write("snapshot_file", "one_byte_more", &[&*whole, b"\0"].concat())?;
+    add_input("snapshot_file", "no_chunks", &file(&[]))?;
+    add_input("snapshot_file", "empty_chunks", &file(&[&[][..]; 40]))?;
+    add_input("snapshot_file", "three_chunks", &whole)?;
+    add_input("snapshot_file", "one_byte_more", &[&*whole, b"\0"].concat())?;
     // The kind, number and length of the first chunk, and the fields at the end.
     for at in [8, 16, 40, 52, 56, 60, whole.len() - 24, whole.len() - 8] {
         let mut lie = whole.clone();
         lie[at..at + 4].fill(0xff);
-        write("snapshot_file", &format!("lie_at_{at}"), &lie)?;
+        add_input("snapshot_file", &format!("lie_at_{at}"), &lie)?;
     }
     Ok(())
 }
 
 // A table reads better with one operation a line.
 #[rustfmt::skip]
-fn operations() -> Vec<(&'static str, Operation)> {
+fn sample_operations() -> Vec<(&'static str, Operation)> {
     let key = Key::from_path("deploy/prod").expect("it is a path");
     let (ticket, session, fence) = (TicketId::new(12), SESSION, Fence::new(17));
     let acquire = |mode, life, wait_ms| {
@@ -211,7 +211,7 @@ fn operations() -> Vec<(&'static str, Operation)> {
 }
 
 /// One command of each kind, and entries with them.
-fn command() -> io::Result<()> {
+fn add_command_inputs() -> io::Result<()> {
     let clients = [
         RetryIdentity::Key(RequestId::new(1 << 100)),
         RetryIdentity::None,
@@ -222,7 +222,7 @@ fn command() -> io::Result<()> {
         },
     ];
     let mut all = Vec::new();
-    for (index, (name, operation)) in operations().into_iter().enumerate() {
+    for (index, (name, operation)) in sample_operations().into_iter().enumerate() {
         let command_id = CommandId {
             node: NodeId::new(2),
             boot: Boot::new(3),
@@ -236,12 +236,12 @@ fn command() -> io::Result<()> {
             command_id,
             operation,
         });
-        write("command", name, &bytes)?;
+        add_input("command", name, &bytes)?;
         all.push(bytes);
     }
     let start = log_codec::encode_start(Fence::new(1 << 40), Level::LATEST);
-    let by = Ballot::opening(Epoch::new(1)).above(NodeId::new(2));
-    write("command", "start", &start)?;
+    let by = Ballot::epoch_floor(Epoch::new(1)).next_for(NodeId::new(2));
+    add_input("command", "start", &start)?;
     let stamp = ClusterTime::from_nanos(1 << 40);
     let entries = [
         ("entry_noop", Entry::new(EntryKind::Noop, stamp, &[])),
@@ -249,13 +249,13 @@ fn command() -> io::Result<()> {
         ("entry_batch", Entry::new(EntryKind::Batch, stamp, &all)),
     ];
     for (name, entry) in entries {
-        write("command", name, entry.bytes())?;
+        add_input("command", name, entry.bytes())?;
     }
     Ok(())
 }
 
 /// The configurations of one cluster after each of some changes, and what else describes a cluster.
-fn config() -> io::Result<()> {
+fn add_config_inputs() -> io::Result<()> {
     let member = |node: u64| Member {
         node: NodeId::new(node),
         peer: format!("10.0.0.{node}:7602"),
@@ -267,13 +267,13 @@ fn config() -> io::Result<()> {
     let cluster = ClusterId(*b"0123456789abcdef");
     let genesis = SharedConfig::genesis(cluster, (1..=3).map(member).collect());
     let mut shared = genesis.expect("three members can form a cluster");
-    write("config", "founded", &shared.encode())?;
-    write("config", "voters", &shared.membership().encode())?;
-    for (slot, (name, change)) in (1..).zip(changes(member(4))) {
+    add_input("config", "founded", &shared.encode())?;
+    add_input("config", "voters", &shared.membership().encode())?;
+    for (slot, (name, change)) in (1..).zip(sample_changes(member(4))) {
         let (at, stamp) = (Slot::new(slot), ClusterTime::from_nanos(slot << 30));
-        let next = shared.apply(at, stamp, "ann", shared.mark().change, &change);
+        let next = shared.apply(at, stamp, "ann", shared.version().change, &change);
         shared = next.expect("each change is possible after those before it");
-        write("config", name, &shared.encode())?;
+        add_input("config", name, &shared.encode())?;
     }
     let founders = vec![
         (NodeId::new(1), Incarnation::new(7)),
@@ -287,14 +287,14 @@ fn config() -> io::Result<()> {
             incarnation,
             agreed,
         };
-        write("config", name, &record.encode())?;
+        add_input("config", name, &record.encode())?;
     }
     Ok(())
 }
 
 // A table reads better with one change a line.
 #[rustfmt::skip]
-fn changes(new: Member) -> Vec<(&'static str, Change)> {
+fn sample_changes(new: Member) -> Vec<(&'static str, Change)> {
     let (user, zone) = (String::from("ci"), String::from("acme"));
     let locks = Locks::Under(path_prefix("deploy/").into());
     let limits = UserQuota { locks: NonZeroU32::new(9), rate: None };
@@ -317,7 +317,7 @@ fn changes(new: Member) -> Vec<(&'static str, Change)> {
 }
 
 /// A text of each kind.
-fn text() -> io::Result<()> {
+fn add_text_inputs() -> io::Result<()> {
     let secret = "0123456789abcdef".repeat(4);
     let (half, _) = secret.split_at(32);
     let texts: &[(&str, &str)] = &[
@@ -351,22 +351,22 @@ fn text() -> io::Result<()> {
         ("invitation", &format!("tnr_{half}_{half}")),
     ];
     for (name, text) in texts {
-        write("text", name, text.as_bytes())?;
+        add_input("text", name, text.as_bytes())?;
     }
     let key = Key::from_text(r#"{env="prod", shard=5u8, load=1.5f32}"#);
-    write("text", "canonical", key.expect("it is a key").as_bytes())
+    add_input("text", "canonical", key.expect("it is a key").as_bytes())
 }
 
 /// The golden snapshots of all formats, and copies of the latest one with wrong counts.
-fn contents() -> io::Result<()> {
-    let text = fs::read_to_string(root().join("tests/vectors/snapshot.txt"))?;
+fn add_snapshot_inputs() -> io::Result<()> {
+    let text = fs::read_to_string(crate_root().join("tests/vectors/snapshot.txt"))?;
     for line in text.lines().filter(|line| !line.starts_with('#')) {
         let mut words = line.split(' ');
         let (Some(name), Some(_id), Some(hex)) = (words.next(), words.next(), words.next()) else {
             continue;
         };
-        let golden = [&[1], &*unhex(hex)].concat();
-        write("snapshot", name, &golden)?;
+        let golden = [&[1], &*decode_hex(hex)].concat();
+        add_input("snapshot", name, &golden)?;
         if name != "one_of_each" {
             continue;
         }
@@ -374,20 +374,20 @@ fn contents() -> io::Result<()> {
         for at in (60..golden.len() - 8).step_by(97).take(32) {
             let mut many = golden.clone();
             many[at..at + 4].fill(0xff);
-            write("snapshot", &format!("{name}_many_at_{at}"), &many)?;
+            add_input("snapshot", &format!("{name}_many_at_{at}"), &many)?;
         }
     }
     Ok(())
 }
 
 /// Random inputs, whose first byte chooses among `kinds` tests.
-fn choices(target: &str, kinds: u8, of_each: u64, len: u64) -> io::Result<()> {
+fn add_random_inputs(target: &str, kinds: u8, of_each: u64, len: u64) -> io::Result<()> {
     for kind in 0..kinds {
         for number in 0..of_each {
             let mut rng = Rng::new(Seed::new(u64::from(kind) << 32 | number));
             let drawn = (0..=len / 4 + rng.below(len)).map(|_| rng.next().to_le_bytes()[0]);
             let bytes: Vec<u8> = std::iter::once(kind).chain(drawn).collect();
-            write(target, &format!("kind_{kind}_draw_{number}"), &bytes)?;
+            add_input(target, &format!("kind_{kind}_draw_{number}"), &bytes)?;
         }
     }
     Ok(())

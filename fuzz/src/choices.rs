@@ -30,7 +30,7 @@ impl<'a> Choices<'a> {
     }
 
     /// Reads two bytes.
-    pub(crate) fn short(&mut self) -> u64 {
+    pub(crate) fn two_bytes(&mut self) -> u64 {
         u64::from(u16::from_be_bytes([self.byte(), self.byte()]))
     }
 
@@ -40,13 +40,13 @@ impl<'a> Choices<'a> {
         let drawn = if bound <= 256 {
             u64::from(self.byte())
         } else {
-            self.short()
+            self.two_bytes()
         };
         usize::try_from(drawn).expect("16 bits fit") % bound
     }
 
     /// Reads a number that is small, or near an end of its range.
-    pub(crate) fn number(&mut self) -> u64 {
+    pub(crate) fn boundary_number(&mut self) -> u64 {
         match self.byte() {
             small @ 0..=239 => u64::from(small),
             below @ 240..=247 => u64::MAX - u64::from(below - 240),

@@ -15,17 +15,17 @@ use tenure_core::wire::client::{
 
 /// The memory limit, as a multiple of the input. The worst case is a command of two bytes that gets
 /// a refusal.
-const TIMES: u64 = 128;
+const MEMORY_FACTOR: u64 = 128;
 
 /// How many requests or messages of one input are encoded again. The search needs many short
 /// inputs.
-const RESAID_MAX: usize = 8;
+const ROUND_TRIPS_MAX: usize = 8;
 /// The length of the longest string in a command: a set of pairs.
 const LONGEST_STRING: u64 = 16 << 10;
 const SESSION: SessionId = SessionId::new(0x55);
 const ID: RequestId = RequestId::new(9);
 
-fn config() -> Config {
+fn sample_config() -> Config {
     let member = |node: u64| Member {
         node: NodeId::new(node),
         peer: format!("127.0.0.{node}:7602"),
@@ -39,7 +39,7 @@ fn config() -> Config {
 }
 
 /// A connection on which session 0x55 was proved. Its stream 0 is unused.
-fn server(config: &Config) -> ServerConnection {
+fn server_connection(config: &Config) -> ServerConnection {
     let mut out = BytesMut::new();
     let mut server = ServerConnection::new(Principal::Local, config, &mut out);
     let mut said = BytesMut::from(&b"\x20\x02\0\0\0\x3f"[..]);
@@ -47,12 +47,12 @@ fn server(config: &Config) -> ServerConnection {
         session: SESSION,
         secret: Token([3; 32]),
     };
-    ClientConnection::default().ask(ID, &RetryIdentity::None, &ask, &mut said);
+    ClientConnection::default().write_request(ID, &RetryIdentity::None, &ask, &mut said);
     said.extend_from_slice(b"\x20\x02\0\0\0\0");
     let mut asked = Vec::new();
-    let read = server.read(config, &mut said, &mut asked, &mut out);
+    let read = server.read_requests(config, &mut said, &mut asked, &mut out);
     assert_eq!((read, asked.len()), (Ok(()), 1), "one request was made");
-    assert!(server.reply(config, asked[0].number, &Reply::Resumed, &mut out));
+    assert!(server.write_reply(config, asked[0].number, &Reply::Resumed, &mut out));
     server
 }
 
@@ -64,18 +64,22 @@ struct DecodedRequests {
     end: Result<(), StreamError>,
 }
 
-fn understand(config: &Config, server: &mut ServerConnection, pieces: &[&[u8]]) -> DecodedRequests {
+fn decode_requests(
+    config: &Config,
+    server: &mut ServerConnection,
+    pieces: &[&[u8]],
+) -> DecodedRequests {
     let (mut asked, mut answered) = (Vec::new(), BytesMut::new());
     let (mut buffer, mut end) = (BytesMut::new(), Ok(()));
     for piece in pieces {
         buffer.extend_from_slice(piece);
-        end = server.read(config, &mut buffer, &mut asked, &mut answered);
+        end = server.read_requests(config, &mut buffer, &mut asked, &mut answered);
         if end.is_err() {
             break;
         }
     }
     if end.is_ok() {
-        waits_for_little(&buffer);
+        check_pending_is_bounded(&buffer);
     }
     DecodedRequests {
         asked,
@@ -85,7 +89,7 @@ fn understand(config: &Config, server: &mut ServerConnection, pieces: &[&[u8]]) 
 }
 
 /// Checks that the server does not wait for a string longer than any command allows.
-fn waits_for_little(rest: &[u8]) {
+fn check_pending_is_bounded(rest: &[u8]) {
     let Some((number, rest)) = rest.split_first_chunk::<2>() else {
         return;
     };
@@ -110,34 +114,37 @@ pub fn requests(bytes: &[u8]) {
     let mut draw = Choices::new(bytes);
     let piece = 1 + draw.below(64);
     let stream = draw.rest();
-    let config = config();
-    let mut edge_whole = server(&config);
-    let whole = memory_limit::within(stream.len(), TIMES, || {
-        understand(&config, &mut edge_whole, &[stream])
+    let config = sample_config();
+    let mut edge_whole = server_connection(&config);
+    let whole = memory_limit::with_memory_limit(stream.len(), MEMORY_FACTOR, || {
+        decode_requests(&config, &mut edge_whole, &[stream])
     });
     let pieces: Vec<&[u8]> = stream.chunks(piece).collect();
-    let in_pieces = understand(&config, &mut server(&config), &pieces);
+    let in_pieces = decode_requests(&config, &mut server_connection(&config), &pieces);
     assert_eq!(whole, in_pieces, "a stream means the same however it comes");
 
-    let few = whole.asked.iter().take(RESAID_MAX);
-    few.for_each(|one| say_again(&config, one));
+    let few = whole.asked.iter().take(ROUND_TRIPS_MAX);
+    few.for_each(|one| check_request_round_trip(&config, one));
     let mut out = whole.answered;
     assert!(
         edge_whole
-            .open()
+            .open_requests()
             .eq(whole.asked.iter().map(|one| one.number)),
         "every request is open, and nothing else"
     );
     assert!(whole.asked.len() <= REQUESTS_MAX, "open requests are few");
     for one in &whole.asked {
         let reply = Reply::Failed(Failure::NoQuorum);
-        assert!(edge_whole.reply(&config, one.number, &reply, &mut out));
-        let again = edge_whole.reply(&config, one.number, &reply, &mut out);
+        assert!(edge_whole.write_reply(&config, one.number, &reply, &mut out));
+        let again = edge_whole.write_reply(&config, one.number, &reply, &mut out);
         assert!(!again, "a request is answered once");
     }
     // A client understands everything that the server sent.
     let mut caller = ClientConnection::default();
-    while let Some(heard) = caller.read(&mut out).expect("our own answers are right") {
+    while let Some(heard) = caller
+        .read_response(&mut out)
+        .expect("our own answers are right")
+    {
         let known = matches!(
             heard.message,
             ServerMessage::Hello { .. }
@@ -151,9 +158,9 @@ pub fn requests(bytes: &[u8]) {
 }
 
 /// Checks that a client of this version could have sent the request.
-fn say_again(config: &Config, one: &IncomingRequest) {
+fn check_request_round_trip(config: &Config, one: &IncomingRequest) {
     // The zone, the user and the trace stay for a whole connection.
-    let (client, ask) = (&one.request.client, within_its_zone(&one.request.ask));
+    let (client, ask) = (&one.request.client, strip_zone_wrapper(&one.request.ask));
     if matches!(ask, ClientRequest::Me) {
         return; // it has the hash of an API key alone
     }
@@ -163,15 +170,15 @@ fn say_again(config: &Config, one: &IncomingRequest) {
         ID
     };
     let mut said = BytesMut::new();
-    ClientConnection::default().ask(id, client, ask, &mut said);
-    let again = understand(config, &mut server(config), &[&said]);
+    ClientConnection::default().write_request(id, client, ask, &mut said);
+    let again = decode_requests(config, &mut server_connection(config), &[&said]);
     assert_eq!(again.asked.len(), 1, "one request is one request");
     let request = &again.asked[0].request;
     assert_eq!((&request.client, &request.ask), (client, ask), "said again");
     assert!(again.answered.is_empty(), "and it is right");
 }
 
-fn within_its_zone(ask: &ClientRequest) -> &ClientRequest {
+fn strip_zone_wrapper(ask: &ClientRequest) -> &ClientRequest {
     if let ClientRequest::Elsewhere { ask, .. } = ask {
         ask
     } else {
@@ -186,13 +193,13 @@ struct DecodedResponses {
     end: Result<(), AnswerError>,
 }
 
-fn listen(pieces: &[&[u8]]) -> DecodedResponses {
+fn decode_responses(pieces: &[&[u8]]) -> DecodedResponses {
     let (mut caller, mut buffer) = (ClientConnection::default(), BytesMut::new());
     let mut heard = Vec::new();
     for piece in pieces {
         buffer.extend_from_slice(piece);
         loop {
-            match caller.read(&mut buffer) {
+            match caller.read_response(&mut buffer) {
                 Ok(Some(message)) => heard.push(message),
                 Ok(None) => break,
                 Err(error) => {
@@ -212,18 +219,20 @@ pub fn answers(bytes: &[u8]) {
     let mut draw = Choices::new(bytes);
     let piece = 1 + draw.below(64);
     let stream = draw.rest();
-    let whole = memory_limit::within(stream.len(), TIMES, || listen(&[stream]));
+    let whole = memory_limit::with_memory_limit(stream.len(), MEMORY_FACTOR, || {
+        decode_responses(&[stream])
+    });
     let pieces: Vec<&[u8]> = stream.chunks(piece).collect();
     assert_eq!(
         whole,
-        listen(&pieces),
+        decode_responses(&pieces),
         "a stream means the same however it comes"
     );
-    for heard in whole.heard.into_iter().take(RESAID_MAX) {
+    for heard in whole.heard.into_iter().take(ROUND_TRIPS_MAX) {
         // A message in another encoding is written in the encoding of this version, which does not
         // change any more.
-        if let Some(once) = resay(&heard.message) {
-            let twice = resay(&once).expect("what was said can be said again");
+        if let Some(once) = round_trip_message(&heard.message) {
+            let twice = round_trip_message(&once).expect("what was said can be said again");
             assert_eq!(once, twice, "written and read back");
         }
     }
@@ -231,7 +240,7 @@ pub fn answers(bytes: &[u8]) {
 
 /// Encodes a message as a server of this version does, and reads it back. `None` if the node never
 /// sends such a message.
-fn resay(message: &ServerMessage) -> Option<ServerMessage> {
+fn round_trip_message(message: &ServerMessage) -> Option<ServerMessage> {
     let reply = match message.clone() {
         ServerMessage::Decided {
             answer,
@@ -288,14 +297,19 @@ fn resay(message: &ServerMessage) -> Option<ServerMessage> {
         | ServerMessage::Authenticated { .. }
         | ServerMessage::Rejected(_) => return None,
     };
-    let config = config();
-    let mut server = server(&config);
+    let config = sample_config();
+    let mut server = server_connection(&config);
     let mut said = BytesMut::new();
-    ClientConnection::default().ask(ID, &RetryIdentity::None, &ClientRequest::Servers, &mut said);
-    let asked = understand(&config, &mut server, &[&said]).asked;
+    ClientConnection::default().write_request(
+        ID,
+        &RetryIdentity::None,
+        &ClientRequest::Servers,
+        &mut said,
+    );
+    let asked = decode_requests(&config, &mut server, &[&said]).asked;
     let mut out = BytesMut::new();
-    assert!(server.reply(&config, asked[0].number, &reply, &mut out));
-    let mut heard = listen(&[&out]);
+    assert!(server.write_reply(&config, asked[0].number, &reply, &mut out));
+    let mut heard = decode_responses(&[&out]);
     assert_eq!(heard.end, Ok(()), "our own answers are right");
     let one = heard.heard.pop().expect("one answer was given");
     assert_eq!((one.id, heard.heard.len()), (ID, 0), "to one request");

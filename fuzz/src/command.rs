@@ -8,16 +8,18 @@ use tenure_core::protocol::log_codec;
 /// Reads `bytes` as an entry, as a single command, and as a notice.
 pub fn command(bytes: &[u8]) {
     let whole = Bytes::copy_from_slice(bytes);
-    if let Ok(entry) = memory_limit::within(whole.len(), 2, || Entry::parse(whole.clone())) {
+    if let Ok(entry) =
+        memory_limit::with_memory_limit(whole.len(), 2, || Entry::parse(whole.clone()))
+    {
         let mut builder = EntryBuilder::default();
         for command in entry.commands() {
             assert!(builder.push(command), "what was in an entry fits in one");
-            one(&Bytes::copy_from_slice(command));
+            check_command(&Bytes::copy_from_slice(command));
         }
         let again = builder.finish(entry.kind(), entry.stamp());
         assert_eq!(again, entry, "an entry is its kind, stamp and commands");
     }
-    one(&whole);
+    check_command(&whole);
     if let Ok((floor, level)) = log_codec::decode_start(&whole) {
         let again = log_codec::encode_start(floor, level);
         assert_eq!(log_codec::decode_start(&again), Ok((floor, level)));
@@ -28,8 +30,9 @@ pub fn command(bytes: &[u8]) {
     }
 }
 
-fn one(bytes: &Bytes) {
-    let Ok(command) = memory_limit::within(bytes.len(), 8, || log_codec::decode(bytes)) else {
+fn check_command(bytes: &Bytes) {
+    let Ok(command) = memory_limit::with_memory_limit(bytes.len(), 8, || log_codec::decode(bytes))
+    else {
         return;
     };
     assert_eq!(command.check(), Ok(()), "what was read is within limits");

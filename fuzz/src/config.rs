@@ -8,18 +8,20 @@ use tenure_core::config::{Membership, SharedConfig};
 
 /// The memory limit, as a multiple of the input. The worst case is a change in the history, which
 /// may have two bytes.
-const TIMES: u64 = 512;
+const MEMORY_FACTOR: u64 = 512;
 
 /// Reads `bytes` as a configuration, as the voters of an epoch, and as the record of a founding.
 pub fn config(bytes: &[u8]) {
-    let shared = memory_limit::within(bytes.len(), TIMES, || SharedConfig::parse(bytes));
+    let shared =
+        memory_limit::with_memory_limit(bytes.len(), MEMORY_FACTOR, || SharedConfig::parse(bytes));
     if let Ok(shared) = shared {
         assert_eq!(SharedConfig::parse(&shared.encode()).as_ref(), Ok(&shared));
-        voters(&shared.membership());
+        check_membership(&shared.membership());
     }
-    let membership = memory_limit::within(bytes.len(), TIMES, || Membership::parse(bytes));
+    let membership =
+        memory_limit::with_memory_limit(bytes.len(), MEMORY_FACTOR, || Membership::parse(bytes));
     if let Ok(membership) = membership {
-        voters(&membership);
+        check_membership(&membership);
     }
     if let Some((_, rest)) = bytes.split_first_chunk::<8>() {
         let right = [&hash64(rest).to_le_bytes()[..], rest].concat();
@@ -29,7 +31,7 @@ pub fn config(bytes: &[u8]) {
     }
 }
 
-fn voters(membership: &Membership) {
+fn check_membership(membership: &Membership) {
     let seats = membership.seats().len();
     assert!(membership.quorum() <= seats, "a majority can be reached");
     let again = Membership::parse(&membership.encode());

@@ -15,31 +15,34 @@ use tenure_core::wire::peer::{
 
 /// The memory limit, as a multiple of the input. The worst case is a report of an empty entry,
 /// which has 24 bytes in the frame.
-const TIMES: u64 = 32;
+const MEMORY_FACTOR: u64 = 32;
 
 /// Reads `bytes` as the input of a connection, and then as one frame with the right length and
 /// checksum.
 pub fn peer(bytes: &[u8]) {
-    stream(bytes);
+    check_stream(bytes);
     if (HEADER_BYTES..=FRAME_BYTES_MAX).contains(&bytes.len()) {
-        let frame = mend(bytes);
-        if let Ok(read) = memory_limit::within(frame.len(), TIMES, || parse(&frame)) {
-            check(&read, &frame);
+        let frame = fix_length_and_checksum(bytes);
+        if let Ok(read) =
+            memory_limit::with_memory_limit(frame.len(), MEMORY_FACTOR, || parse(&frame))
+        {
+            check_frame(&read, &frame);
         }
     }
 }
 
-fn stream(bytes: &[u8]) {
+fn check_stream(bytes: &[u8]) {
     let mut buffer = BytesMut::from(bytes);
     let mut at = 0;
     loop {
         let length = frame_bytes(&buffer);
-        let read = memory_limit::within(buffer.len(), TIMES, || decode(&mut buffer));
+        let read =
+            memory_limit::with_memory_limit(buffer.len(), MEMORY_FACTOR, || decode(&mut buffer));
         match read {
             Ok(Some(frame)) => {
                 let end = bytes.len() - buffer.len();
                 assert_eq!(length, Ok(Some(end - at)), "the length was known before");
-                check(&frame, &bytes[at..end]);
+                check_frame(&frame, &bytes[at..end]);
                 at = end;
             }
             Ok(None) => {
@@ -54,7 +57,7 @@ fn stream(bytes: &[u8]) {
 }
 
 /// Corrects the length and the checksum, so that the code behind these checks is reached.
-fn mend(bytes: &[u8]) -> Bytes {
+fn fix_length_and_checksum(bytes: &[u8]) -> Bytes {
     let mut frame = bytes.to_vec();
     let length = u32::try_from(frame.len() - 8).expect("frames are below 4 GiB");
     frame[..4].copy_from_slice(&length.to_le_bytes());
@@ -63,34 +66,35 @@ fn mend(bytes: &[u8]) -> Bytes {
     frame.into()
 }
 
-fn check(frame: &Frame, bytes: &[u8]) {
+fn check_frame(frame: &Frame, bytes: &[u8]) {
     let again = encode(&frame.header, &frame.body).to_bytes();
     assert_eq!(again, bytes, "one frame has one form");
     let read = parse(&again).expect("what was written can be read");
     assert_eq!(read, *frame, "what was written is read back");
     match &frame.body {
-        FrameBody::Hello(hello) => greet(hello),
+        FrameBody::Hello(hello) => check_hello(hello),
         FrameBody::Refused(refusal) => assert!(!refusal.to_string().is_empty()),
-        FrameBody::Message(message) => entries(message).for_each(walk),
-        FrameBody::Bootstrap(message) => found(message),
+        FrameBody::Message(message) => entries_of(message).for_each(check_entry),
+        FrameBody::Bootstrap(message) => check_bootstrap_message(message),
     }
 }
 
 /// Checks that the message of one other server does not make this one begin a cluster, and that an
 /// existing cluster rejects it.
-fn found(message: &BootstrapMessage) {
-    let bootstrap = Bootstrap::begin(config(), None, Incarnation::new(1)).expect("it begins");
-    let step = bootstrap.judge(&BTreeMap::from([(message.node, message.clone())]));
+fn check_bootstrap_message(message: &BootstrapMessage) {
+    let bootstrap =
+        Bootstrap::begin(sample_config(), None, Incarnation::new(1)).expect("it begins");
+    let step = bootstrap.decide_next_step(&BTreeMap::from([(message.node, message.clone())]));
     assert!(
         matches!(step, BootstrapStep::Wait(_)),
         "one of two others is silent"
     );
-    let handshake = PeerHandshake::new(config(), Incarnation::new(1), Boot::new(1));
+    let handshake = PeerHandshake::new(sample_config(), Incarnation::new(1), Boot::new(1));
     let answer = handshake.answer_founder(message);
     assert!(answer.is_err(), "the cluster knows none of them");
 }
 
-fn config() -> Config {
+fn sample_config() -> Config {
     let member = |node| Member {
         node: NodeId::new(node),
         ..Member::default()
@@ -101,10 +105,10 @@ fn config() -> Config {
 
 /// Checks that only members are admitted, also when they connect again. A server with a newer
 /// configuration may have joined while this one was away.
-fn greet(hello: &Hello) {
-    let mut handshake = PeerHandshake::new(config(), Incarnation::new(1), Boot::new(1));
+fn check_hello(hello: &Hello) {
+    let mut handshake = PeerHandshake::new(sample_config(), Incarnation::new(1), Boot::new(1));
     if handshake.admit(hello).is_ok() {
-        let is_newer = config().shared().relation_of(hello.mark) == ConfigRelation::Ahead;
+        let is_newer = sample_config().shared().relation_of(hello.mark) == ConfigRelation::Ahead;
         let node = hello.node.get();
         assert!(
             [2, 3].contains(&node) || node > 3 && is_newer,
@@ -114,7 +118,7 @@ fn greet(hello: &Hello) {
     }
 }
 
-fn entries(message: &Message) -> impl Iterator<Item = &Entry> {
+fn entries_of(message: &Message) -> impl Iterator<Item = &Entry> {
     let entries: &[Entry] =
         if let Message::Accept { entries, .. } | Message::Decided { entries, .. } = message {
             entries
@@ -129,7 +133,7 @@ fn entries(message: &Message) -> impl Iterator<Item = &Entry> {
     entries.iter().chain(reports.iter().map(|one| &one.entry))
 }
 
-fn walk(entry: &Entry) {
+fn check_entry(entry: &Entry) {
     let again = Entry::parse(entry.bytes().clone());
     assert_eq!(again.as_ref(), Ok(entry), "an entry stays one");
     let bytes: usize = entry.commands().map(|command| command.len() + 4).sum();

@@ -23,17 +23,17 @@ const TARGETS: [Target; 10] = [
 /// in seconds.
 const NEIGHBOURS: usize = 12;
 
-fn root() -> PathBuf {
+fn crate_root() -> PathBuf {
     PathBuf::from(env!("CARGO_MANIFEST_DIR"))
 }
 
 /// The committed files of a target, by name.
-fn corpus(target: &str) -> Vec<(String, Vec<u8>)> {
-    let folder = root().join("corpus").join(target);
+fn read_corpus(target: &str) -> Vec<(String, Vec<u8>)> {
+    let folder = crate_root().join("corpus").join(target);
     let files = fs::read_dir(&folder).unwrap_or_else(|error| panic!("{target}: {error}"));
     let mut found: Vec<_> = files
         .map(|file| file.expect("the folder can be read").path())
-        .filter(|path| !was_found(path))
+        .filter(|path| !is_fuzzer_generated(path))
         .map(|path| {
             let bytes = fs::read(&path).expect("the file can be read");
             (path.display().to_string(), bytes)
@@ -45,13 +45,13 @@ fn corpus(target: &str) -> Vec<(String, Vec<u8>)> {
 
 /// Whether `cargo fuzz` added the file. It names files by their SHA-1, and git ignores them. There
 /// may be thousands.
-fn was_found(path: &Path) -> bool {
+fn is_fuzzer_generated(path: &Path) -> bool {
     let name = path.file_name().unwrap_or_default().as_encoded_bytes();
     name.len() == 40 && name.iter().all(u8::is_ascii_hexdigit)
 }
 
 /// Runs an input, and prints its name if a property does not hold.
-fn run(target: Target, name: &str, input: &[u8]) {
+fn run_input(target: Target, name: &str, input: &[u8]) {
     struct Name<'a>(&'a str);
     impl Drop for Name<'_> {
         fn drop(&mut self) {
@@ -67,10 +67,10 @@ fn run(target: Target, name: &str, input: &[u8]) {
 #[test]
 fn every_file_of_the_corpus_holds() {
     for target in TARGETS {
-        let files = corpus(target.0);
+        let files = read_corpus(target.0);
         assert!(files.len() >= 12, "{} has a corpus", target.0);
         for (name, input) in files {
-            run(target, &name, &input);
+            run_input(target, &name, &input);
         }
     }
 }
@@ -78,10 +78,10 @@ fn every_file_of_the_corpus_holds() {
 #[test]
 fn every_cut_of_the_corpus_holds() {
     for target in TARGETS {
-        for (name, input) in corpus(target.0) {
+        for (name, input) in read_corpus(target.0) {
             let step = 1 + input.len() / NEIGHBOURS;
             for len in (0..input.len()).step_by(step) {
-                run(target, &format!("{name}, cut at {len}"), &input[..len]);
+                run_input(target, &format!("{name}, cut at {len}"), &input[..len]);
             }
         }
     }
@@ -90,13 +90,13 @@ fn every_cut_of_the_corpus_holds() {
 #[test]
 fn every_changed_byte_of_the_corpus_holds() {
     for target in TARGETS {
-        for (name, input) in corpus(target.0) {
+        for (name, input) in read_corpus(target.0) {
             let step = 1 + input.len() / NEIGHBOURS;
             for at in (0..input.len()).step_by(step) {
                 for change in [0x01, 0x80] {
                     let mut input = input.clone();
                     input[at] ^= change;
-                    run(target, &format!("{name}, byte {at} ^ {change}"), &input);
+                    run_input(target, &format!("{name}, byte {at} ^ {change}"), &input);
                 }
             }
         }
@@ -105,14 +105,14 @@ fn every_changed_byte_of_the_corpus_holds() {
 
 #[test]
 fn every_target_has_its_program() {
-    let manifest = fs::read_to_string(root().join("Cargo.toml")).expect("the crate has one");
+    let manifest = fs::read_to_string(crate_root().join("Cargo.toml")).expect("the crate has one");
     let names = manifest
         .lines()
         .filter_map(|line| line.strip_prefix("name = "));
     let programs: Vec<_> = names.map(|name| name.trim_matches('"')).skip(1).collect();
     assert_eq!(programs, TARGETS.map(|(name, _)| name), "in Cargo.toml");
     for (name, _) in TARGETS {
-        let program = root().join("fuzz_targets").join(format!("{name}.rs"));
+        let program = crate_root().join("fuzz_targets").join(format!("{name}.rs"));
         let text = fs::read_to_string(program).expect("a program has its file");
         let call = format!("program!({name});");
         assert!(text.contains(&call), "{name}.rs runs its own target");

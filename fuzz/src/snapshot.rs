@@ -9,7 +9,7 @@ use tenure_core::base::ids::{
 };
 use tenure_core::base::time::ClusterTime;
 use tenure_core::entry::{Entry, EntryKind};
-use tenure_core::machine::snapshot::{RestoreError, SnapshotRestorer, SnapshotSlice, hash_of};
+use tenure_core::machine::snapshot::{RestoreError, SnapshotRestorer, SnapshotSlice, hash_chunks};
 use tenure_core::machine::{Limits, Machine, StateScope};
 use tenure_core::protocol::answer::{Answer, Event};
 use tenure_core::protocol::command::{
@@ -24,48 +24,48 @@ const STEPS_MAX: usize = 60;
 const PIECE_BYTES: usize = 100;
 /// The memory limit, as a multiple of the input. The worst case is a single record, which allocates
 /// a whole group of 64 slots.
-const TIMES: u64 = 256;
+const MEMORY_FACTOR: u64 = 256;
 
 /// The first byte chooses whether the others are a history or the content of a snapshot.
 pub fn snapshot(bytes: &[u8]) {
     let mut draw = Choices::new(bytes);
     if draw.byte().is_multiple_of(2) {
-        history(&mut draw);
+        check_random_history(&mut draw);
     } else {
-        content(draw.rest());
+        check_arbitrary_content(draw.rest());
     }
 }
 
 /// Reads any content, under a name that fits it. It must be refused, or be what a machine would
 /// write, and that machine must continue.
-fn content(bytes: &[u8]) {
+fn check_arbitrary_content(bytes: &[u8]) {
     let slot = bytes.get(2..).and_then(<[u8]>::first_chunk);
     let id = SnapshotId {
         slot: Slot::new(slot.map_or(0, |slot| u64::from_le_bytes(*slot))),
-        hash: hash_of(bytes.chunks(PIECE_BYTES)),
+        hash: hash_chunks(bytes.chunks(PIECE_BYTES)),
     };
-    let witness = restored_in(StateScope::Witness, id, bytes, PIECE_BYTES);
-    let full = restored(id, bytes, PIECE_BYTES);
+    let witness = restore_with_scope(StateScope::Witness, id, bytes, PIECE_BYTES);
+    let full = restore_machine(id, bytes, PIECE_BYTES);
     if let Ok(full) = &full {
         let witness = witness
             .as_ref()
             .expect("it reads a part of what is believed");
-        assert_eq!(witness.shared(), full.shared());
+        assert_eq!(witness.shared_config(), full.shared_config());
         assert_eq!(witness.stamp(), full.stamp());
     }
     if let Ok(mut witness) = witness {
-        goes_on(&mut witness);
+        check_machine_continues(&mut witness);
     }
     if let Ok(mut full) = full {
-        let again = written(&mut full).1;
+        let again = write_snapshot(&mut full).1;
         // Content in an older format is written again in the current one.
         let is_of_now = bytes.get(..2) == again.get(..2);
         assert!(!is_of_now || again == bytes, "one state has one form");
-        goes_on(&mut full);
+        check_machine_continues(&mut full);
     }
 }
 
-fn goes_on(machine: &mut Machine) {
+fn check_machine_continues(machine: &mut Machine) {
     assert_eq!(
         machine.audit_restored(),
         Ok(()),
@@ -81,66 +81,66 @@ fn goes_on(machine: &mut Machine) {
 
 /// Writes a snapshot while a random history continues, and reads it back, unchanged and with a
 /// changed byte.
-fn history(draw: &mut Choices<'_>) {
+fn check_random_history(draw: &mut Choices<'_>) {
     let chunk_bytes = 1 + draw.below(300);
     let limits = Limits {
         snapshot_chunk_bytes: chunk_bytes,
         ..Limits::default()
     };
     let mut log = RandomHistory {
-        machine: Machine::configured(limits, Seed::new(0)),
+        machine: Machine::with_limits_and_seed(limits, Seed::new(0)),
         ..RandomHistory::default()
     };
     for _ in 0..draw.below(STEPS_MAX) {
-        log.step(draw);
+        log.apply_random_command(draw);
     }
     let full = log.machine.state_hash();
-    log.machine.open_snapshot();
+    log.machine.begin_snapshot();
     let (mut bytes, mut id) = (Vec::new(), None);
     while id.is_none() {
-        match log.machine.snapshot_slice(1 + draw.below(64)) {
+        match log.machine.write_snapshot_slice(1 + draw.below(64)) {
             Some(SnapshotSlice::Chunk { bytes: chunk, .. }) => bytes.extend_from_slice(&chunk),
             Some(SnapshotSlice::Done { id: done, .. }) => id = Some(done),
-            Some(SnapshotSlice::More) => log.step(draw),
+            Some(SnapshotSlice::More) => log.apply_random_command(draw),
             None => panic!("a snapshot is open until it is done"),
         }
     }
     let id = id.expect("the loop ended");
-    let machine = restored(id, &bytes, chunk_bytes).expect("what was written is read");
+    let machine = restore_machine(id, &bytes, chunk_bytes).expect("what was written is read");
     assert_eq!(machine.state_hash(), full, "it is what it was");
     let at = draw.below(bytes.len().min(1 << 16));
     let change = draw.byte();
     bytes[at] ^= change;
-    let again = restored(id, &bytes, chunk_bytes);
+    let again = restore_machine(id, &bytes, chunk_bytes);
     assert_eq!(again.is_ok(), change == 0, "a name is that of its bytes");
-    content(&bytes);
+    check_arbitrary_content(&bytes);
 }
 
-fn restored(id: SnapshotId, bytes: &[u8], piece: usize) -> Result<Machine, RestoreError> {
-    restored_in(StateScope::Full, id, bytes, piece)
+fn restore_machine(id: SnapshotId, bytes: &[u8], piece: usize) -> Result<Machine, RestoreError> {
+    restore_with_scope(StateScope::Full, id, bytes, piece)
 }
 
-fn restored_in(
+fn restore_with_scope(
     form: StateScope,
     id: SnapshotId,
     bytes: &[u8],
     piece: usize,
 ) -> Result<Machine, RestoreError> {
     let restore = SnapshotRestorer::new(id, Limits::default(), Seed::new(3));
-    let mut restore = restore.in_form(form);
-    memory_limit::within(bytes.len(), TIMES, || {
+    let mut restore = restore.with_scope(form);
+    memory_limit::with_memory_limit(bytes.len(), MEMORY_FACTOR, || {
         bytes
             .chunks(piece)
-            .try_for_each(|chunk| restore.chunk(chunk))?;
+            .try_for_each(|chunk| restore.read_chunk(chunk))?;
         restore.finish()
     })
 }
 
-fn written(machine: &mut Machine) -> (SnapshotId, Vec<u8>) {
-    machine.open_snapshot();
+fn write_snapshot(machine: &mut Machine) -> (SnapshotId, Vec<u8>) {
+    machine.begin_snapshot();
     let mut bytes = Vec::new();
     loop {
-        match machine.snapshot_slice(usize::MAX) {
+        match machine.write_snapshot_slice(usize::MAX) {
             Some(SnapshotSlice::Chunk { bytes: chunk, .. }) => bytes.extend_from_slice(&chunk),
             Some(SnapshotSlice::Done { id, .. }) => return (id, bytes),
             Some(SnapshotSlice::More) => {}
@@ -162,14 +162,14 @@ struct RandomHistory {
 
 impl RandomHistory {
     /// Applies an entry with one random command.
-    fn step(&mut self, draw: &mut Choices<'_>) {
+    fn apply_random_command(&mut self, draw: &mut Choices<'_>) {
         self.ms += [0, 0, 1, 400, 1000, 6000, 61_000][draw.below(7)];
         let stamp = ClusterTime::ZERO.plus(Duration::from_millis(self.ms));
         self.seq += 1;
         let client = match draw.below(3) {
             0 => RetryIdentity::None,
             1 => RetryIdentity::Key(RequestId::new(u128::from(draw.byte() % 8))),
-            _ => self.numbered(draw),
+            _ => self.random_identity(draw),
         };
         let command = Command {
             validity: Validity::ALWAYS,
@@ -181,18 +181,18 @@ impl RandomHistory {
                 boot: Boot::new(1),
                 seq: self.seq,
             },
-            operation: self.operation(draw, client),
+            operation: self.random_operation(draw, client),
         };
         let entry = Entry::new(EntryKind::Batch, stamp, &[log_codec::encode(&command)]);
         let mut events = Vec::new();
         self.machine
             .apply(self.machine.applied().next(), &entry, &mut events);
-        events.iter().for_each(|event| self.learn(event));
+        events.iter().for_each(|event| self.record_event(event));
     }
 
-    fn numbered(&self, draw: &mut Choices<'_>) -> RetryIdentity {
+    fn random_identity(&self, draw: &mut Choices<'_>) -> RetryIdentity {
         let seq = u64::from(draw.byte() % 12);
-        let Some(id) = pick(&self.sessions, draw) else {
+        let Some(id) = pick_recent(&self.sessions, draw) else {
             return RetryIdentity::None;
         };
         RetryIdentity::Session {
@@ -202,7 +202,7 @@ impl RandomHistory {
         }
     }
 
-    fn operation(&self, draw: &mut Choices<'_>, client: RetryIdentity) -> Operation {
+    fn random_operation(&self, draw: &mut Choices<'_>, client: RetryIdentity) -> Operation {
         let key = Key::from_path(["a", "b", "c"][draw.below(3)]).expect("it is a path");
         let ttl_ms = [500, 1000, 60_000][draw.below(3)];
         match draw.below(11) {
@@ -211,7 +211,7 @@ impl RandomHistory {
                 holder: Bytes::from_static([b"".as_slice(), b"h"][draw.below(2)]),
                 delay_ms: [0, 0, 700][draw.below(3)],
                 ..Acquire::of(
-                    parts(key, draw),
+                    random_lock_set(key, draw),
                     match (draw.below(3), client) {
                         (0, _) => Lifetime::Static,
                         (1, RetryIdentity::Session { .. }) => Lifetime::Session,
@@ -221,14 +221,14 @@ impl RandomHistory {
             }),
             5 => Operation::Release {
                 key,
-                fence: pick(&self.fences, draw).unwrap_or_default(),
+                fence: pick_recent(&self.fences, draw).unwrap_or_default(),
                 all: draw.below(4) == 0,
             },
             6 => Operation::Confirm {
-                ticket: pick(&self.tickets, draw).unwrap_or_default(),
+                ticket: pick_recent(&self.tickets, draw).unwrap_or_default(),
             },
             7 => Operation::Cancel {
-                ticket: pick(&self.tickets, draw).unwrap_or_default(),
+                ticket: pick_recent(&self.tickets, draw).unwrap_or_default(),
             },
             8 => Operation::OpenSession {
                 ttl_ms,
@@ -241,12 +241,12 @@ impl RandomHistory {
                 capacity: [1, 3, 4][draw.below(3)],
             },
             _ => Operation::CloseSession {
-                session: pick(&self.sessions, draw).unwrap_or_default(),
+                session: pick_recent(&self.sessions, draw).unwrap_or_default(),
             },
         }
     }
 
-    fn learn(&mut self, event: &Event) {
+    fn record_event(&mut self, event: &Event) {
         let (Event::Answered { answer, .. } | Event::Ended { answer, .. }) = event else {
             return;
         };
@@ -271,7 +271,7 @@ const MODES: [Mode; 8] = [
 ];
 
 /// A claim for `key`, and in one of four cases for further keys.
-fn parts(key: Key, draw: &mut Choices<'_>) -> LockSet {
+fn random_lock_set(key: Key, draw: &mut Choices<'_>) -> LockSet {
     let mut mode = || MODES[draw.below(MODES.len())];
     let mut parts = vec![Part { key, mode: mode() }];
     let (all, more) = (mode(), mode());
@@ -287,7 +287,7 @@ fn parts(key: Key, draw: &mut Choices<'_>) -> LockSet {
 }
 
 /// Chooses one of the last values.
-fn pick<T: Copy>(from: &[T], draw: &mut Choices<'_>) -> Option<T> {
+fn pick_recent<T: Copy>(from: &[T], draw: &mut Choices<'_>) -> Option<T> {
     let back = draw.below(from.len().clamp(1, 8));
     from.iter().rev().nth(back).copied()
 }

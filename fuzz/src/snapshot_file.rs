@@ -22,41 +22,41 @@ pub fn snapshot_file(bytes: &[u8]) {
         hash: number(bytes.len().checked_sub(16)),
     };
     // An empty chunk has 16 bytes. It costs an entry in the list of chunks, and here a vector.
-    let read = memory_limit::within(bytes.len(), 10, || read(id, bytes));
+    let read = memory_limit::with_memory_limit(bytes.len(), 10, || read_chunks(id, bytes));
     let Ok(chunks) = read else {
         return;
     };
     let (mut encoder, mut again) = SnapshotEncoder::begin(CLUSTER, id.slot);
     for chunk in &chunks {
-        again.extend_from_slice(&encoder.chunk(chunk));
+        again.extend_from_slice(&encoder.add_chunk(chunk));
         again.extend_from_slice(chunk);
     }
     let (end, contents) = encoder.finish(id.hash);
     again.extend_from_slice(&end);
     assert_eq!(again, bytes, "what is read would be written the same");
     for (index, chunk) in (0..).zip(&chunks) {
-        let place = contents.place(index).expect("each chunk has a place");
+        let place = contents.chunk_range(index).expect("each chunk has a place");
         let at = usize::try_from(place.offset).expect("it is in memory");
-        let payload = contents.payload(index, &bytes[at..at + place.bytes]);
+        let payload = contents.checked_payload(index, &bytes[at..at + place.bytes]);
         assert_eq!(payload, Ok(&chunk[..]), "each chunk is found alone");
     }
 }
 
-fn read(id: SnapshotId, bytes: &[u8]) -> Result<Vec<Vec<u8>>, SnapshotDamage> {
+fn read_chunks(id: SnapshotId, bytes: &[u8]) -> Result<Vec<Vec<u8>>, SnapshotDamage> {
     let len = u64::try_from(bytes.len()).expect("a length fits 64 bits");
     let mut reader = SnapshotReader::new(CLUSTER, id, len);
     let (mut chunks, mut at) = (Vec::new(), 0);
     while !reader.is_done() {
-        let wanted = reader.wants()?;
+        let wanted = reader.bytes_needed()?;
         assert!(
             wanted <= CHUNK_BYTES_MAX && wanted <= bytes.len() - at,
             "no more is wanted than a chunk, nor than there is"
         );
-        let chunk = reader.take(&bytes[at..at + wanted])?;
+        let chunk = reader.feed(&bytes[at..at + wanted])?;
         chunks.extend(chunk.map(Vec::from));
         at += wanted;
     }
     let contents = reader.finish();
-    assert_eq!(usize::try_from(contents.chunks()), Ok(chunks.len()));
+    assert_eq!(usize::try_from(contents.chunk_count()), Ok(chunks.len()));
     Ok(chunks)
 }

@@ -19,31 +19,31 @@ const STEPS_MAX: usize = 16;
 pub fn superblock(bytes: &[u8]) {
     let mut draw = Choices::new(bytes);
     if draw.byte().is_multiple_of(2) {
-        history(&mut draw);
+        check_random_history(&mut draw);
     } else {
-        strange(&mut draw);
+        check_forged_copies(&mut draw);
     }
 }
 
 type SuperblockFile = [Vec<u8>; COPIES];
 
-fn opened(
+fn open_superblock(
     file: &SuperblockFile,
 ) -> Result<PendingSuperblock, tenure_core::wal::superblock::SuperblockError> {
     let copies = [&*file[0], &*file[1], &*file[2], &*file[3]];
-    memory_limit::within(COPIES * COPY_BYTES, 4, || open(copies, Duration::ZERO))
+    memory_limit::with_memory_limit(COPIES * COPY_BYTES, 4, || open(copies, Duration::ZERO))
 }
 
 /// The copy to which a write goes.
-fn copy_of(offset: u64) -> usize {
+fn copy_index(offset: u64) -> usize {
     usize::try_from(offset / COPY_STRIDE).expect("there are four copies")
 }
 
 fn store(file: &mut SuperblockFile, pending: PendingSuperblock) -> DurableSuperblock {
     for write in pending.writes() {
-        file[copy_of(write.offset)].copy_from_slice(&write.bytes);
+        file[copy_index(write.offset)].copy_from_slice(&write.bytes);
     }
-    pending.done()
+    pending.confirm_durable()
 }
 
 fn ballot(round: u64) -> Ballot {
@@ -55,7 +55,7 @@ fn ballot(round: u64) -> Ballot {
 }
 
 /// Promises, restarts, and a power failure during a change. A copy may be damaged afterwards.
-fn history(draw: &mut Choices<'_>) {
+fn check_random_history(draw: &mut Choices<'_>) {
     let identity = LogIdentity {
         cluster: ClusterId([7; 16]),
         node: NodeId::new(1),
@@ -66,42 +66,46 @@ fn history(draw: &mut Choices<'_>) {
     let mut round = 0;
     for _ in 0..draw.below(STEPS_MAX) {
         durable = if draw.byte() < 64 {
-            let opened = opened(&file).expect("four copies agree");
+            let opened = open_superblock(&file).expect("four copies agree");
             store(&mut file, opened)
         } else {
-            round += 1 + draw.number() % 100;
+            round += 1 + draw.boundary_number() % 100;
             store(&mut file, durable.promise(ballot(round), None))
         };
     }
     let before = durable.superblock().clone();
     let change = if draw.byte() < 64 {
-        opened(&file).expect("four copies agree")
+        open_superblock(&file).expect("four copies agree")
     } else {
         durable.promise(ballot(round + 1), None)
     };
-    cut_off(draw, &mut file, &change);
-    let after = change.done().superblock().clone();
+    simulate_torn_write(draw, &mut file, &change);
+    let after = change.confirm_durable().superblock().clone();
     let rot = draw.byte();
     if rot < 128 {
         let at = (usize::from(rot) % COPIES, draw.below(COPY_BYTES));
         file[at.0][at.1] ^= 1 << draw.below(8);
     }
-    match opened(&file) {
-        Ok(pending) => believed(&mut file, pending, [&before, &after]),
+    match open_superblock(&file) {
+        Ok(pending) => check_recovered(&mut file, pending, [&before, &after]),
         Err(error) => assert!(rot < 128, "a crash alone is survived: {error}"),
     }
 }
 
 /// Stores some of the writes, and some sectors of the next one.
-fn cut_off(draw: &mut Choices<'_>, file: &mut SuperblockFile, change: &PendingSuperblock) {
+fn simulate_torn_write(
+    draw: &mut Choices<'_>,
+    file: &mut SuperblockFile,
+    change: &PendingSuperblock,
+) {
     let done = draw.below(change.writes().len() + 1);
     for write in &change.writes()[..done] {
-        file[copy_of(write.offset)].copy_from_slice(&write.bytes);
+        file[copy_index(write.offset)].copy_from_slice(&write.bytes);
     }
     let (Some(write), stored) = (change.writes().get(done), draw.byte()) else {
         return;
     };
-    let copy = &mut file[copy_of(write.offset)];
+    let copy = &mut file[copy_index(write.offset)];
     for atom in 0..COPY_BYTES / ATOM_BYTES {
         if stored >> atom & 1 == 1 {
             let bytes = atom * ATOM_BYTES..(atom + 1) * ATOM_BYTES;
@@ -112,14 +116,20 @@ fn cut_off(draw: &mut Choices<'_>, file: &mut SuperblockFile, change: &PendingSu
 
 /// Checks that the opened superblock is one of the two versions around the crash, with a new boot,
 /// and that it stays.
-fn believed(file: &mut SuperblockFile, pending: PendingSuperblock, versions: [&Superblock; 2]) {
+fn check_recovered(
+    file: &mut SuperblockFile,
+    pending: PendingSuperblock,
+    versions: [&Superblock; 2],
+) {
     let durable = store(file, pending);
     let now = durable.superblock();
     let known = versions.into_iter().find(|one| {
         (one.promised, one.boot.next()) == (now.promised, now.boot) && one.config == now.config
     });
     assert!(known.is_some(), "{now:?} comes after none of {versions:?}");
-    let again = opened(file).expect("four copies agree").done();
+    let again = open_superblock(file)
+        .expect("four copies agree")
+        .confirm_durable();
     assert_eq!(again.superblock().promised, now.promised, "it stays");
     assert_eq!(
         again.superblock().boot,
@@ -129,13 +139,13 @@ fn believed(file: &mut SuperblockFile, pending: PendingSuperblock, versions: [&S
 }
 
 /// Copies with random numbers and right checksums.
-fn strange(draw: &mut Choices<'_>) {
+fn check_forged_copies(draw: &mut Choices<'_>) {
     let mut shared = vec![0; COPY_BYTES];
     shared[8..16].copy_from_slice(b"TNRSUPER");
     shared[24] = 1;
     for at in (32..128).step_by(8) {
         if draw.byte() % 2 == 1 {
-            shared[at..at + 8].copy_from_slice(&draw.number().to_le_bytes());
+            shared[at..at + 8].copy_from_slice(&draw.boundary_number().to_le_bytes());
         }
     }
     let file: SuperblockFile = std::array::from_fn(|index| {
@@ -150,8 +160,8 @@ fn strange(draw: &mut Choices<'_>) {
         copy.truncate(COPY_BYTES - draw.below(2) * draw.below(COPY_BYTES));
         copy
     });
-    if let Ok(pending) = opened(&file) {
-        let now = pending.done();
+    if let Ok(pending) = open_superblock(&file) {
+        let now = pending.confirm_durable();
         assert_ne!(now.superblock().boot, Boot::new(0), "a boot began");
         assert!(now.superblock().first_segment >= SegmentNo::new(0));
     }

@@ -8,57 +8,57 @@ use tenure_core::base::limits::LOCK_PATTERN_BYTES_MAX;
 use tenure_core::base::token::{PublicKey, SessionText, Signature, TokenText};
 use tenure_core::base::values::{self, Address, Invitation, ParsedDuration};
 use tenure_core::machine::EventId;
-use tenure_core::protocol::key::{Key, Value, locks_named, locks_text};
+use tenure_core::protocol::key::{Key, Value, format_pattern, parse_pattern};
 use tenure_core::protocol::tags::Tags;
 use tenure_core::query::{Group, Order, Selector};
 
 /// The memory limit, as a multiple of the input. The worst case is a condition with many terms.
-const TIMES: u64 = 64;
+const MEMORY_FACTOR: u64 = 64;
 
 /// Reads `bytes` as every kind of text, and as the canonical form of a key.
 pub fn text(bytes: &[u8]) {
-    memory_limit::within(bytes.len(), TIMES, || {
+    memory_limit::with_memory_limit(bytes.len(), MEMORY_FACTOR, || {
         if let Ok(key) = Key::parse(Bytes::copy_from_slice(bytes)) {
-            named(&key);
+            check_key_forms(&key);
         }
-        if let Ok(text) = values::text(bytes) {
-            locks(text);
-            secrets(text);
-            others(text);
+        if let Ok(text) = values::decode_text(bytes) {
+            check_lock_texts(text);
+            check_secret_texts(text);
+            check_value_texts(text);
         }
     });
 }
 
 /// Checks that a value is read back from the text that it prints, if `text` has one.
-fn printed<T: Display + PartialEq>(text: &str, parse: impl Fn(&str) -> Option<T>) {
+fn check_round_trip<T: Display + PartialEq>(text: &str, parse: impl Fn(&str) -> Option<T>) {
     if let Some(value) = parse(text) {
         let again = parse(&value.to_string());
         assert!(again == Some(value), "what is printed means the same");
     }
 }
 
-fn locks(text: &str) {
+fn check_lock_texts(text: &str) {
     if let Ok(key) = Key::from_text(text) {
-        named(&key);
+        check_key_forms(&key);
     }
     if let Ok(key) = Key::from_path(text) {
         assert_eq!(key.path().as_deref(), Some(text), "any text is a path");
-        named(&key);
+        check_key_forms(&key);
     }
     // No rule has a longer pattern.
     if text.len() <= LOCK_PATTERN_BYTES_MAX
-        && let Ok(locks) = locks_named(text)
+        && let Ok(locks) = parse_pattern(text)
     {
-        assert_eq!(locks_named(&locks_text(&locks)), Ok(locks));
+        assert_eq!(parse_pattern(&format_pattern(&locks)), Ok(locks));
     }
-    printed(text, |text| Tags::from_text(text).ok());
-    printed(text, |text| Selector::parse(text).ok());
-    printed(text, |text| Group::from_text(text).ok());
-    printed(text, |text| Order::parse(text).ok());
+    check_round_trip(text, |text| Tags::from_text(text).ok());
+    check_round_trip(text, |text| Selector::parse(text).ok());
+    check_round_trip(text, |text| Group::from_text(text).ok());
+    check_round_trip(text, |text| Order::parse(text).ok());
 }
 
 /// Checks that each form of a key leads back to it.
-fn named(key: &Key) {
+fn check_key_forms(key: &Key) {
     assert_eq!(Key::parse(key.bytes().clone()).as_ref(), Ok(key));
     assert_eq!(Key::from_text(&key.to_string()).as_ref(), Ok(key));
     assert_eq!(Key::from_text(&key.in_quotes()).as_ref(), Ok(key));
@@ -71,28 +71,28 @@ fn named(key: &Key) {
     let _ = (key.doubt(), key.each_pair());
 }
 
-fn secrets(text: &str) {
-    printed(text, Invitation::parse);
-    printed(text, TokenText::parse);
-    printed(text, SessionText::parse);
-    printed(text, PublicKey::parse);
-    printed(text, Signature::parse);
+fn check_secret_texts(text: &str) {
+    check_round_trip(text, Invitation::parse);
+    check_round_trip(text, TokenText::parse);
+    check_round_trip(text, SessionText::parse);
+    check_round_trip(text, PublicKey::parse);
+    check_round_trip(text, Signature::parse);
 }
 
-fn others(text: &str) {
-    printed(text, EventId::parse);
-    printed(text, |text| Address::parse(text).ok());
+fn check_value_texts(text: &str) {
+    check_round_trip(text, EventId::parse);
+    check_round_trip(text, |text| Address::parse(text).ok());
     if let Ok(address) = Address::parse(text) {
         assert_eq!(Address::meant(text), Ok(address), "it needs no repair");
     }
-    if let Ok(span) = ParsedDuration::parse(text).map(ParsedDuration::ms) {
+    if let Ok(span) = ParsedDuration::parse(text).map(ParsedDuration::as_ms) {
         assert_eq!(
-            ParsedDuration::parse(&format!("{span}ms")).map(ParsedDuration::ms),
+            ParsedDuration::parse(&format!("{span}ms")).map(ParsedDuration::as_ms),
             Ok(span)
         );
     }
-    if let Some(number) = values::number::<u64>(text) {
-        assert_eq!(values::number(&number.to_string()), Some(number));
+    if let Some(number) = values::parse_integer::<u64>(text) {
+        assert_eq!(values::parse_integer(&number.to_string()), Some(number));
     }
-    let _ = (values::flag(text), values::check_path(text));
+    let _ = (values::parse_bool(text), values::check_path(text));
 }

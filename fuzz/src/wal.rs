@@ -16,26 +16,26 @@ mod model;
 pub fn wal(bytes: &[u8]) {
     let mut draw = Choices::new(bytes);
     match draw.byte() {
-        5 => truncated(&mut draw),
+        5 => check_truncated_log(&mut draw),
         kind => match kind % 5 {
-            0 => power_cut(&mut draw),
-            1 => rot(&mut draw),
-            2 => anything(&mut draw),
-            3 => forged_segment::strange_segment(&mut draw),
-            _ => raw(draw.rest()),
+            0 => check_power_cut(&mut draw),
+            1 => check_bit_rot(&mut draw),
+            2 => check_arbitrary_damage(&mut draw),
+            3 => forged_segment::check_forged_segment(&mut draw),
+            _ => check_raw_segment(draw.rest()),
         },
     }
 }
 
 /// The power failed while the last group was stored, so any of its 512-byte sectors may be missing.
 /// Recovery always succeeds, and returns the group as a whole or not at all.
-fn power_cut(draw: &mut Choices<'_>) {
-    let mut log = ModelLog::written(draw);
+fn check_power_cut(draw: &mut Choices<'_>) {
+    let mut log = ModelLog::random(draw);
     let Some(last) = log.groups.last().cloned() else {
         return;
     };
     let at = usize::try_from(last.offset).expect("a segment fits memory");
-    let segment = log.image.segment(last.segment);
+    let segment = log.image.segment_mut(last.segment);
     let (mut whole, mut mask) = (true, 0);
     for (index, atom) in last.bytes.chunks(ATOM_BYTES).enumerate() {
         if index % 8 == 0 {
@@ -47,23 +47,23 @@ fn power_cut(draw: &mut Choices<'_>) {
             segment[from..from + ATOM_BYTES].fill(0);
         }
     }
-    let expected = log.says(log.groups.len() - usize::from(!whole));
+    let expected = log.expected_content(log.groups.len() - usize::from(!whole));
     let tail = log.image.recover().expect("a power cut is survived");
-    let (said, _) = believe(&mut log, tail);
+    let (said, _) = check_recovered_and_continue(&mut log, tail);
     assert_eq!(said, expected, "the last group is there, or nothing of it");
 }
 
 /// Some bits are flipped. Only the last group may be mistaken for one that was never synced.
-fn rot(draw: &mut Choices<'_>) {
-    let mut log = ModelLog::written(draw);
+fn check_bit_rot(draw: &mut Choices<'_>) {
+    let mut log = ModelLog::random(draw);
     for _ in 0..=draw.below(3) {
-        let segment = log.image.segment(any_segment(draw, &log.image));
+        let segment = log.image.segment_mut(pick_segment(draw, &log.image));
         let at = draw.below(segment.len());
         segment[at] ^= 1 << draw.below(8);
     }
     let written = log.groups.len();
     if let Ok(tail) = log.image.recover() {
-        let (_, groups) = believe(&mut log, tail);
+        let (_, groups) = check_recovered_and_continue(&mut log, tail);
         assert!(
             groups + 1 >= written,
             "{groups} of {written} groups are left"
@@ -73,20 +73,20 @@ fn rot(draw: &mut Choices<'_>) {
 
 /// The beginning of the log was removed, and a snapshot replaces it. Recovery returns the rest as
 /// if the log were complete. If it is damaged, recovery returns a prefix or refuses.
-fn truncated(draw: &mut Choices<'_>) {
-    let mut log = ModelLog::written(draw);
-    let said = log.says(log.groups.len());
+fn check_truncated_log(draw: &mut Choices<'_>) {
+    let mut log = ModelLog::random(draw);
+    let said = log.expected_content(log.groups.len());
     let below = |draw: &mut Choices<'_>, slot: Slot| {
         let bound = usize::try_from(slot.get()).expect("slots are few");
         u64::try_from(draw.below(bound + 1)).expect("it is small")
     };
-    let upto = Slot::new(below(draw, said.decided()));
+    let upto = Slot::new(below(draw, said.last_decided_slot()));
     let floor = Slot::new(upto.get() + u64::from(draw.byte() % 4));
     let superblock = log.truncate(upto);
     let rots = draw.byte() % 4 == 3;
     if rots {
-        let last = log.image.last();
-        let segment = log.image.segment(last);
+        let last = log.image.last_segment();
+        let segment = log.image.segment_mut(last);
         let at = draw.below(segment.len());
         segment[at] ^= 1 << draw.below(8);
     }
@@ -98,24 +98,24 @@ fn truncated(draw: &mut Choices<'_>) {
             return;
         }
     };
-    log.image.settle(&tail);
-    let found = LogContent::of(tail.done().0);
+    log.image.repair_tail(&tail);
+    let found = LogContent::from_recovered(tail.confirm_durable().0);
     let mut groups = (0..=log.groups.len()).rev();
-    let groups = groups.find(|groups| log.says(*groups).above(floor) == found);
+    let groups = groups.find(|groups| log.expected_content(*groups).above(floor) == found);
     let groups = groups.expect("what is believed was written, with all that was before it");
     assert!(rots || groups == log.groups.len(), "all of it is there");
 }
 
-fn any_segment(draw: &mut Choices<'_>, image: &DiskImage) -> SegmentNo {
-    SegmentNo::new(1 + u64::from(draw.byte()) % image.last().get())
+fn pick_segment(draw: &mut Choices<'_>, image: &DiskImage) -> SegmentNo {
+    SegmentNo::new(1 + u64::from(draw.byte()) % image.last_segment().get())
 }
 
 /// Bytes were overwritten, copied or lost. Recovery returns only states that existed at some time.
-fn anything(draw: &mut Choices<'_>) {
-    let mut log = ModelLog::written(draw);
+fn check_arbitrary_damage(draw: &mut Choices<'_>) {
+    let mut log = ModelLog::random(draw);
     for _ in 0..=draw.below(8) {
-        let number = any_segment(draw, &log.image);
-        let bytes = log.image.segment(number);
+        let number = pick_segment(draw, &log.image);
+        let bytes = log.image.segment_mut(number);
         let at = draw.below(bytes.len());
         let len = draw.below(8192).min(bytes.len() - at);
         match draw.byte() % 5 {
@@ -124,28 +124,28 @@ fn anything(draw: &mut Choices<'_>) {
             2 => bytes[at] ^= draw.byte(),
             3 => {
                 let copy = bytes[at..at + len].to_vec();
-                let other = any_segment(draw, &log.image);
-                let to = log.image.segment(other);
+                let other = pick_segment(draw, &log.image);
+                let to = log.image.segment_mut(other);
                 let at = draw.below(to.len());
                 let len = len.min(to.len() - at);
                 to[at..at + len].copy_from_slice(&copy[..len]);
             }
-            _ => log.image.lose(number),
+            _ => log.image.remove_segment(number),
         }
     }
     if let Ok(tail) = log.image.recover() {
-        believe(&mut log, tail);
+        check_recovered_and_continue(&mut log, tail);
     }
 }
 
 /// A segment that begins with these bytes.
-fn raw(bytes: &[u8]) {
+fn check_raw_segment(bytes: &[u8]) {
     let mut image = DiskImage::fresh();
-    let segment = image.segment(SegmentNo::new(1));
+    let segment = image.segment_mut(SegmentNo::new(1));
     let len = bytes.len().min(segment.len());
     segment[..len].copy_from_slice(&bytes[..len]);
     if let Ok(tail) = image.recover() {
-        image.settle(&tail);
+        image.repair_tail(&tail);
         let clean = image.recover().expect("what was settled is clean");
         assert_eq!(
             clean.verdict,
@@ -153,30 +153,35 @@ fn raw(bytes: &[u8]) {
             "settled once and for all"
         );
         assert_eq!(
-            LogContent::of(clean.done().0),
-            LogContent::of(tail.done().0)
+            LogContent::from_recovered(clean.confirm_durable().0),
+            LogContent::from_recovered(tail.confirm_durable().0)
         );
     }
 }
 
 /// Continues after a recovery. The recovered state must be that of some first groups, it can be
 /// loaded, and new records follow it. Returns the state and the number of groups.
-fn believe(log: &mut ModelLog, tail: LogTail) -> (LogContent, usize) {
+fn check_recovered_and_continue(log: &mut ModelLog, tail: LogTail) -> (LogContent, usize) {
     assert!(
         tail.verdict == TailVerdict::Clean || tail.zero.is_some(),
         "what is dropped is set to zero"
     );
-    log.image.settle(&tail);
-    let (recovered, writer) = tail.done();
-    let said = LogContent::of(recovered);
+    log.image.repair_tail(&tail);
+    let (recovered, writer) = tail.confirm_durable();
+    let said = LogContent::from_recovered(recovered);
     let groups = (0..=log.groups.len()).rev();
-    let groups = groups.into_iter().find(|groups| log.says(*groups) == said);
+    let groups = groups
+        .into_iter()
+        .find(|groups| log.expected_content(*groups) == said);
     let groups = groups.expect("what is believed was written, with all that was before it");
-    log.go_on(groups, writer);
+    log.continue_after(groups, writer);
     log.check_loads(&said);
-    log.add_one_more(&said);
+    log.append_sealed_record(&said);
     let again = log.image.recover().expect("the log goes on where it ended");
     assert_eq!(again.verdict, TailVerdict::Clean, "and ends with a seal");
-    assert_eq!(LogContent::of(again.done().0), log.says(log.groups.len()));
+    assert_eq!(
+        LogContent::from_recovered(again.confirm_durable().0),
+        log.expected_content(log.groups.len())
+    );
     (said, groups)
 }

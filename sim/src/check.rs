@@ -64,7 +64,7 @@ pub struct Violations {
 
 impl Violations {
     /// Records a violation.
-    pub fn broken(&mut self, law: &'static str, detail: String) {
+    pub fn record(&mut self, law: &'static str, detail: String) {
         let at = self.now;
         self.found.push(Violation { law, detail, at });
     }
@@ -72,7 +72,7 @@ impl Violations {
     /// Records a violation if `holds` is false. `detail` is called only then.
     pub fn check(&mut self, holds: bool, law: &'static str, detail: impl FnOnce() -> String) {
         if !holds {
-            self.broken(law, detail());
+            self.record(law, detail());
         }
     }
 

@@ -58,18 +58,20 @@ impl Checkers {
 
     /// A server installed a snapshot.
     pub fn on_installed(&mut self, server: usize, id: SnapshotId, machine: &Machine) {
-        self.history.on_machine(server, machine, &mut self.errors);
+        self.history
+            .check_machine(server, machine, &mut self.errors);
         self.history.static_grants.on_installed(node_id(server));
         let snapshots = &mut self.history.snapshots;
         snapshots.on_installed(server, id, machine, &mut self.errors);
     }
 
     /// Reads all entries that were chosen since the last call.
-    pub fn advance(&mut self, marks: &mut Marks) {
+    pub fn apply_chosen(&mut self, marks: &mut Marks) {
         let (beliefs, errors) = (&mut self.beliefs, &mut self.errors);
-        self.history.advance(&self.votes, beliefs, errors, marks);
-        for (key, fence) in self.history.take_taken() {
-            self.calls.on_taken(&key, self.errors.now, fence);
+        self.history
+            .apply_chosen(&self.votes, beliefs, errors, marks);
+        for (key, fence) in self.history.drain_forced_grants() {
+            self.calls.on_force(&key, self.errors.now, fence);
         }
     }
 }

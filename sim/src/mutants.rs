@@ -11,7 +11,7 @@ mod weave;
 
 pub use table::{Verdict, read_table, write_table};
 
-use crate::run::report::commit;
+use crate::run::report::source_commit;
 use runner::MutantRunner;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -67,13 +67,13 @@ fn parse(mut arguments: impl Iterator<Item = String>) -> Result<Options, String>
 }
 
 /// The root of the workspace.
-pub fn root() -> PathBuf {
+pub fn workspace_root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("..")
 }
 
 /// All patches in `sim/mutants`, by name.
-pub fn patches() -> Result<Vec<(String, PathBuf)>, String> {
-    let folder = root().join("sim/mutants");
+pub fn list_patches() -> Result<Vec<(String, PathBuf)>, String> {
+    let folder = workspace_root().join("sim/mutants");
     let entries =
         fs::read_dir(&folder).map_err(|error| format!("{}: {error}", folder.display()))?;
     let mut found = Vec::new();
@@ -94,7 +94,7 @@ pub fn patches() -> Result<Vec<(String, PathBuf)>, String> {
 /// The table in the repository, which `cargo mutants-table` writes: each deliberate bug and what
 /// found it.
 pub fn table_path() -> PathBuf {
-    root().join("sim/mutants/table.tsv")
+    workspace_root().join("sim/mutants/table.tsv")
 }
 
 fn hunt_all(options: &Options) -> Result<usize, String> {
@@ -105,19 +105,19 @@ fn hunt_all(options: &Options) -> Result<usize, String> {
         workshop.home.join("table.tsv")
     };
     let mut known = read_table(&table);
-    let patches = patches()?;
+    let patches = list_patches()?;
     let names: Vec<String> = patches.iter().map(|(name, _)| name.clone()).collect();
     known.retain(|verdict| names.contains(&verdict.name));
-    let commit = commit();
+    let commit = source_commit();
     let mut wanted = Vec::new();
-    for mutant in chosen(options, patches)? {
+    for mutant in select_mutants(options, patches)? {
         let is_known = known.iter().find(|verdict| {
             let is_new = !options.again || verdict.commit == commit;
             let is_dead = verdict.killed_by.is_some() && verdict.patch == mutant.patch;
             is_new && is_dead && verdict.name == mutant.name
         });
         match is_known {
-            Some(verdict) => println!("{}", verdict.line().replace('\t', "  ")),
+            Some(verdict) => println!("{}", verdict.to_line().replace('\t', "  ")),
             None => wanted.push(mutant),
         }
     }
@@ -138,7 +138,7 @@ fn hunt_all(options: &Options) -> Result<usize, String> {
         };
         let commit = commit.clone();
         let verdict = Verdict { commit, ..verdict };
-        println!("{}", verdict.line().replace('\t', "  "));
+        println!("{}", verdict.to_line().replace('\t', "  "));
         survivors += usize::from(verdict.killed_by.is_none());
         known.retain(|other| other.name != verdict.name);
         known.push(verdict);
@@ -148,7 +148,10 @@ fn hunt_all(options: &Options) -> Result<usize, String> {
 }
 
 /// The mutants that the options select.
-fn chosen(options: &Options, patches: Vec<(String, PathBuf)>) -> Result<Vec<Mutant>, String> {
+fn select_mutants(
+    options: &Options,
+    patches: Vec<(String, PathBuf)>,
+) -> Result<Vec<Mutant>, String> {
     let only = options.only.as_deref().unwrap_or_default();
     let chosen = patches.into_iter().filter(|(name, _)| name.contains(only));
     chosen
@@ -167,7 +170,7 @@ struct Mutant {
 
 /// The hash of what a patch does: of its head, and of the lines that it removes and adds. Their
 /// position and context, and the `why` of the head, may change without another hash.
-pub fn meaning(patch: &str) -> u64 {
+pub fn patch_hash(patch: &str) -> u64 {
     let is_head = |line: &&str| !line.starts_with("diff ");
     let (head, changes) = (patch.lines().take_while(is_head), patch.lines());
     let head = head.filter(|line| !line.starts_with("why: "));
@@ -181,7 +184,7 @@ impl Mutant {
     fn read(name: String, path: &Path) -> Result<Self, String> {
         let path = path.canonicalize().map_err(|error| error.to_string())?;
         let text = fs::read_to_string(&path).map_err(|error| error.to_string())?;
-        let patch = meaning(&text);
+        let patch = patch_hash(&text);
         Ok(Self {
             name,
             path,
@@ -197,7 +200,7 @@ impl Mutant {
     /// | `group` | what it breaks: A acceptor, ballots; B leader, commit; C catch-up, snapshots; D elections, reads; E epochs, members; F sessions, locks, time; G log, disk; H host |
     /// | `scenario` | the scenario that it is hunted in, because the general hunt finds it too rarely |
     /// | `why` | a note for readers, such as what else it stands for |
-    fn head(&self, word: &str) -> Option<&str> {
+    fn header_value(&self, word: &str) -> Option<&str> {
         let heads = self
             .text
             .lines()
@@ -214,11 +217,11 @@ impl Mutant {
         digits.parse().unwrap_or(0)
     }
 
-    fn verdict(&self) -> Verdict {
+    fn initial_verdict(&self) -> Verdict {
         Verdict {
             name: self.name.clone(),
             patch: self.patch,
-            group: self.head("group").unwrap_or_default().to_owned(),
+            group: self.header_value("group").unwrap_or_default().to_owned(),
             ..Verdict::default()
         }
     }
@@ -231,7 +234,7 @@ mod tests {
     #[test]
     fn a_patch_means_the_same_elsewhere_and_with_another_note() {
         let patch = |head: &str, context: &str, added: &str| {
-            meaning(&format!(
+            patch_hash(&format!(
                 "group: A\n{head}diff --git a/x b/x\n@@ -1 +1 @@\n {context}\n-old\n+{added}\n"
             ))
         };

@@ -3,7 +3,7 @@
 //! libraries, and a seed must always give the same run.
 
 use crate::Nanos;
-use tenure_core::base::hash::hash64_after;
+use tenure_core::base::hash::hash64_seeded;
 use tenure_core::base::ids::Seed;
 use tenure_core::base::rng::Rng;
 
@@ -22,7 +22,7 @@ pub struct Rand {
 impl Rand {
     /// The stream of `seed` for one purpose.
     pub fn stream(seed: u64, concern: &str) -> Self {
-        let base = hash64_after(seed, concern.as_bytes());
+        let base = hash64_seeded(seed, concern.as_bytes());
         Self {
             base,
             moment: None,
@@ -31,22 +31,22 @@ impl Rand {
     }
 
     /// Switches to the draws of this moment, which do not depend on earlier ones.
-    pub fn at(&mut self, now: Nanos) -> &mut Self {
+    pub fn seek_to_time(&mut self, now: Nanos) -> &mut Self {
         if self.moment != Some(now) {
             self.moment = Some(now);
-            let seed = hash64_after(self.base, &now.to_le_bytes());
+            let seed = hash64_seeded(self.base, &now.to_le_bytes());
             self.rng = Rng::new(Seed::new(seed));
         }
         self
     }
 
     /// The stream of `seed` for the `index`-th of several similar things.
-    pub fn nth(seed: u64, concern: &str, index: usize) -> Self {
+    pub fn nth_stream(seed: u64, concern: &str, index: usize) -> Self {
         Self::stream(seed ^ (index as u64).wrapping_mul(0x9e37_79b9), concern)
     }
 
     /// Any number.
-    pub fn any(&mut self) -> u64 {
+    pub fn next_u64(&mut self) -> u64 {
         self.rng.next()
     }
 
@@ -81,7 +81,7 @@ impl Rand {
     /// A delay with this mean, exponentially distributed.
     pub fn exponential(&mut self, mean: Nanos) -> Nanos {
         // -ln(u) = ln 2 * (64 - log2(x)) for u = x / 2^64; ln 2 is 45426 / 2^16.
-        let minus_log2 = (64 << 16) - log2_16(self.any() | 1);
+        let minus_log2 = (64 << 16) - log2_16(self.next_u64() | 1);
         let scaled = u128::from(mean) * u128::from(minus_log2) * 45_426;
         (scaled >> 32) as Nanos
     }
@@ -138,20 +138,32 @@ mod tests {
     #[test]
     fn a_moment_has_its_own_draws() {
         let (mut one, mut other) = (Rand::stream(7, "net"), Rand::stream(7, "net"));
-        one.at(5).any();
-        one.at(5).any();
-        let drawn = (one.at(9).any(), one.at(9).any());
-        assert_eq!(drawn, (other.at(9).any(), other.at(9).any()));
+        one.seek_to_time(5).next_u64();
+        one.seek_to_time(5).next_u64();
+        let drawn = (
+            one.seek_to_time(9).next_u64(),
+            one.seek_to_time(9).next_u64(),
+        );
+        assert_eq!(
+            drawn,
+            (
+                other.seek_to_time(9).next_u64(),
+                other.seek_to_time(9).next_u64()
+            )
+        );
         assert_ne!(drawn.0, drawn.1);
-        assert_ne!(other.at(10).any(), drawn.0);
+        assert_ne!(other.seek_to_time(10).next_u64(), drawn.0);
     }
 
     #[test]
     fn streams_of_one_seed_differ() {
-        assert_ne!(Rand::stream(7, "net").any(), Rand::stream(7, "disk").any());
         assert_ne!(
-            Rand::nth(7, "clock", 0).any(),
-            Rand::nth(7, "clock", 1).any()
+            Rand::stream(7, "net").next_u64(),
+            Rand::stream(7, "disk").next_u64()
+        );
+        assert_ne!(
+            Rand::nth_stream(7, "clock", 0).next_u64(),
+            Rand::nth_stream(7, "clock", 1).next_u64()
         );
     }
 }

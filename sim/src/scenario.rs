@@ -129,7 +129,7 @@ impl Scenario {
     ];
 
     /// The scenario with this name.
-    pub fn named(name: &str) -> Option<Self> {
+    pub fn from_name(name: &str) -> Option<Self> {
         let found = Self::ALL.iter().find(|(known, _)| *known == name);
         found.map(|(_, scenario)| *scenario)
     }
@@ -160,7 +160,7 @@ pub struct HostKnobs {
     pub sync_error_ppm: u64,
     /// The mean duration of one round of the loop.
     pub round_mean: Nanos,
-    /// The additional time of a round for each unit of `Node::work`.
+    /// The additional time of a round for each unit of `Node::total_work`.
     #[serde(default)]
     pub work_price: Nanos,
     /// Whether the node waits for the syncs of a fast disk, and a slow disk holds up reads.
@@ -350,31 +350,31 @@ impl Plan {
     /// The plan that `seed` draws.
     pub fn draw(scenario: Scenario, seed: u64) -> Self {
         let mut rand = Rand::stream(seed, "knobs");
-        let mut plan = Self::calm(&mut rand);
+        let mut plan = Self::without_faults(&mut rand);
         match scenario {
             Scenario::Calm => {}
-            Scenario::Work => return Self::work(seed),
-            Scenario::Lite => plan.lite(&mut rand),
+            Scenario::Work => return Self::with_limits_and_queues(seed),
+            Scenario::Lite => plan.set_up_crashes_only(&mut rand),
             Scenario::Swarm => {
-                plan.swarm(&mut rand);
-                plan.narrow(seed);
-                plan.stretch(seed);
-                plan.hold_requests(seed);
-                plan.bound(TinyLimits::draw(seed));
+                plan.set_up_swarm(&mut rand);
+                plan.draw_bandwidth(seed);
+                plan.draw_distance(seed);
+                plan.draw_request_delays(seed);
+                plan.apply_tiny_limits(TinyLimits::draw(seed));
             }
             Scenario::Tiny => {
-                plan.swarm(&mut rand);
-                plan.narrow(seed);
-                plan.bound(TinyLimits::all(seed));
+                plan.set_up_swarm(&mut rand);
+                plan.draw_bandwidth(seed);
+                plan.apply_tiny_limits(TinyLimits::draw_all(seed));
             }
-            Scenario::Clocks => plan.wild_clock(&mut rand),
-            Scenario::IdleFailover => plan.idle_failover(&mut rand),
+            Scenario::Clocks => plan.set_up_clocks(&mut rand),
+            Scenario::IdleFailover => plan.set_up_idle_failover(&mut rand),
             Scenario::Pauses => {
-                plan.trouble(2 * SECOND, &[(Fault::Pause, 3), (Fault::PauseAll, 1)]);
+                plan.set_faults(2 * SECOND, &[(Fault::Pause, 3), (Fault::PauseAll, 1)]);
                 plan.nemesis.stall_mean = 3 * SECOND;
             }
             Scenario::PowerCuts => {
-                plan.trouble(SECOND, &[(Fault::PowerCut, 3), (Fault::Crash, 1)]);
+                plan.set_faults(SECOND, &[(Fault::PowerCut, 3), (Fault::Crash, 1)]);
                 plan.nemesis.down_mean = 100 * MS;
                 plan.host.sync_mean = 5 * MS;
             }
@@ -384,34 +384,34 @@ impl Plan {
                     (Fault::Isolate, 3),
                     (Fault::Mend, 2),
                 ];
-                plan.trouble(700 * MS, &troubles);
-                plan.forgetful();
+                plan.set_faults(700 * MS, &troubles);
+                plan.use_frequent_snapshots();
                 plan.host.shuffle = true;
                 plan.host.limits.batch_bytes = rand.chance(500_000).then_some(1);
                 plan.net.drop_ppm = 20_000;
             }
             Scenario::StaleLeader => {
-                plan.trouble(800 * MS, &[(Fault::IsolateLeader, 4), (Fault::Mend, 3)]);
+                plan.set_faults(800 * MS, &[(Fault::IsolateLeader, 4), (Fault::Mend, 3)]);
                 plan.load.read_ppm = 500_000;
             }
-            Scenario::Duels => plan.duels(&mut rand),
-            Scenario::Echoes => plan.echoes(),
-            Scenario::Sleepers => plan.sleepers(),
-            Scenario::Far => plan.far(&mut rand),
-            Scenario::Crowd => plan.crowd(&mut rand),
-            Scenario::OldDisks => plan.old_disks(&mut rand),
-            Scenario::Castaway => plan.castaway(&mut rand),
-            Scenario::Rights => plan.rights(&mut rand),
-            Scenario::Arbiter => plan.arbiter(&mut rand),
-            Scenario::Members => plan.members(&mut rand),
-            Scenario::Roles => plan.roles(&mut rand),
-            Scenario::LateRequests => plan.late_requests(&mut rand),
-            Scenario::Outage => plan.outage(),
-            Scenario::ColdFollower => plan.cold_follower(&mut rand),
-            Scenario::FullDisks => plan.full_disks(&mut rand),
-            Scenario::Graphs => plan.stable_graphs(&mut rand),
+            Scenario::Duels => plan.set_up_rival_candidates(&mut rand),
+            Scenario::Echoes => plan.set_up_late_messages(),
+            Scenario::Sleepers => plan.set_up_paused_leaders(),
+            Scenario::Far => plan.set_up_far_servers(&mut rand),
+            Scenario::Crowd => plan.set_up_contention(&mut rand),
+            Scenario::OldDisks => plan.set_up_old_disks(&mut rand),
+            Scenario::Castaway => plan.set_up_long_isolation(&mut rand),
+            Scenario::Rights => plan.set_up_rights(&mut rand),
+            Scenario::Arbiter => plan.set_up_arbiter(&mut rand),
+            Scenario::Members => plan.set_up_member_changes(&mut rand),
+            Scenario::Roles => plan.set_up_role_changes(&mut rand),
+            Scenario::LateRequests => plan.set_up_late_requests(&mut rand),
+            Scenario::Outage => plan.set_up_outage(),
+            Scenario::ColdFollower => plan.set_up_cold_follower(&mut rand),
+            Scenario::FullDisks => plan.set_up_full_disks(&mut rand),
+            Scenario::Graphs => plan.set_up_failure_patterns(&mut rand),
             Scenario::BlackHoles => {
-                plan.trouble(SECOND, &[(Fault::BlackHole, 3), (Fault::Mend, 1)]);
+                plan.set_faults(SECOND, &[(Fault::BlackHole, 3), (Fault::Mend, 1)]);
             }
         }
         plan.draw_costs(scenario, seed);
@@ -419,12 +419,12 @@ impl Plan {
         plan
     }
 
-    fn trouble(&mut self, every: Nanos, troubles: &[(Fault, u64)]) {
+    fn set_faults(&mut self, every: Nanos, troubles: &[(Fault, u64)]) {
         self.nemesis.every = Some(every);
         self.nemesis.troubles = troubles.to_vec();
     }
 
-    fn calm(rand: &mut Rand) -> Self {
+    fn without_faults(rand: &mut Rand) -> Self {
         Self {
             servers: 3,
             safety: 12 * SECOND,
@@ -497,13 +497,13 @@ impl Plan {
         }
     }
 
-    fn outage(&mut self) {
+    fn set_up_outage(&mut self) {
         self.safety = 40 * SECOND;
-        self.trouble(6 * SECOND, &[(Fault::CutAll, 2), (Fault::Mend, 1)]);
+        self.set_faults(6 * SECOND, &[(Fault::CutAll, 2), (Fault::Mend, 1)]);
     }
 
     /// In half of the cases the bad clock is that of the leader.
-    fn wild_clock(&mut self, rand: &mut Rand) {
+    fn set_up_clocks(&mut self, rand: &mut Rand) {
         let troubles = [
             (Fault::ClockRate, 6),
             (Fault::ClockJump, 1),
@@ -513,14 +513,14 @@ impl Plan {
             (Fault::Isolate, 1),
             (Fault::Mend, 2),
         ];
-        self.trouble(rand.log_uniform(300 * MS, 2 * SECOND), &troubles);
+        self.set_faults(rand.log_uniform(300 * MS, 2 * SECOND), &troubles);
         self.bad_clock = Some(rand.index(self.servers));
         self.nemesis.down_mean = 200 * MS;
         self.load.ttl_ms = (600, 2_000);
         self.load.forget_ppm = 500_000;
     }
 
-    fn idle_failover(&mut self, rand: &mut Rand) {
+    fn set_up_idle_failover(&mut self, rand: &mut Rand) {
         self.safety = 120 * SECOND;
         self.load.clients = 4;
         self.load.keys = 4;
@@ -530,7 +530,7 @@ impl Plan {
         self.load.read_ppm = 0;
         self.load.forge_ppm = 0;
         self.load.hang_up_ppm = 0;
-        self.trouble(6 * SECOND, &[(Fault::CrashLeader, 1)]);
+        self.set_faults(6 * SECOND, &[(Fault::CrashLeader, 1)]);
         self.nemesis.down_mean = 300 * MS;
         self.lateness = true;
         if rand.chance(500_000) {
@@ -544,7 +544,7 @@ impl Plan {
     }
 
     /// There are no other faults, so that the bound of each pattern can be kept.
-    fn stable_graphs(&mut self, rand: &mut Rand) {
+    fn set_up_failure_patterns(&mut self, rand: &mut Rand) {
         self.graphs = true;
         self.servers = if rand.chance(500_000) { 3 } else { 5 };
         self.safety = 80 * SECOND;
@@ -558,8 +558,8 @@ impl Plan {
         self.nemesis.down_mean = 3_600 * SECOND;
     }
 
-    fn far(&mut self, rand: &mut Rand) {
-        self.lite(rand);
+    fn set_up_far_servers(&mut self, rand: &mut Rand) {
+        self.set_up_crashes_only(rand);
         self.nemesis.every = self.nemesis.every.map(|every| every.max(2 * SECOND));
         self.net.distance = FAR;
         self.load.patience = 2 * SECOND;

@@ -14,7 +14,7 @@ use crate::hardware::clock::Clock;
 use crate::hardware::disk::CrashMode;
 use crate::rand::Rand;
 use crate::run::coverage::{Mark, Marks};
-use crate::run::transcript::{HEAD, line};
+use crate::run::transcript::{HEAD, format_line};
 use crate::scenario::{HostKnobs, MS, Plan, Scenario};
 use crate::server::{DiskDone, Server, ServerState};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -61,7 +61,7 @@ pub struct ScriptedCluster {
 }
 
 /// Options with disks that take no time, and without snapshots.
-fn knobs() -> HostKnobs {
+fn default_knobs() -> HostKnobs {
     let mut knobs = Plan::draw(Scenario::Calm, 1).host;
     knobs.sync_min = 1;
     knobs.sync_mean = 1;
@@ -80,7 +80,7 @@ impl ScriptedCluster {
     /// until they are added. `differ` changes the options of the servers.
     pub fn new(founders: usize, joining: usize, differ: fn(&mut HostKnobs)) -> Self {
         let servers = founders + joining;
-        let mut knobs = knobs();
+        let mut knobs = default_knobs();
         knobs.founders = Some(founders);
         differ(&mut knobs);
         let knobs = Rc::new(knobs);
@@ -113,7 +113,7 @@ impl ScriptedCluster {
     }
 
     /// Adds sentences for readers. Each line becomes one of the page.
-    pub fn say(&mut self, sentences: &str) {
+    pub fn narrate(&mut self, sentences: &str) {
         let sentences = sentences.replace('\n', "\n# ");
         if self.text.is_empty() {
             self.text = format!("# {sentences}\n#\n{HEAD}\n");
@@ -123,19 +123,19 @@ impl ScriptedCluster {
     }
 
     /// The whole transcript, after a last check for violations.
-    pub fn transcript(mut self) -> String {
-        self.checkers.advance(&mut self.marks);
+    pub fn into_transcript(mut self) -> String {
+        self.checkers.apply_chosen(&mut self.marks);
         if let Some(broken) = self.checkers.errors.first() {
             self.text.push_str(&format!("\n# BROKEN: {broken}\n"));
         }
         self.text
     }
 
-    fn note(&mut self, index: usize, event: &str) {
+    fn record_event(&mut self, index: usize, event: &str) {
         if self.text.is_empty() || self.is_quiet {
             return; // the page has not begun, or the reader knows what comes
         }
-        let line = line(self.now, &self.servers[index], event);
+        let line = format_line(self.now, &self.servers[index], event);
         if self.text.lines().next_back() == Some(line.as_str()) {
             return; // the same event was noted at the same moment
         }
@@ -149,18 +149,18 @@ impl ScriptedCluster {
         let server = &mut self.servers[index];
         server.start += 1;
         if server
-            .open(self.now, &mut self.marks, &mut self.checkers.errors)
+            .begin_boot(self.now, &mut self.marks, &mut self.checkers.errors)
             .is_some()
         {
             self.disks[index].push_back(DiskDone::Copy);
         }
-        self.note(index, "power on");
+        self.record_event(index, "power on");
         let torn = self.marks.count(Mark::RecoveredTorn);
-        self.settle();
+        self.run_until_idle();
         if self.marks.count(Mark::RecoveredTorn) > torn {
-            self.note(index, "its log ended in a torn group, which is dropped");
+            self.record_event(index, "its log ended in a torn group, which is dropped");
         }
-        self.note(index, "serves");
+        self.record_event(index, "serves");
     }
 
     /// Cuts the power of a server. `fate` says what happens to unsynced data.
@@ -173,65 +173,65 @@ impl ScriptedCluster {
         server.start += 1;
         self.disks[index].clear();
         self.slow_disks.remove(&index);
-        self.note(
+        self.record_event(
             index,
             &format!("crashes; what was not synced: {fate:?}").to_lowercase(),
         );
     }
 
     /// Loses all messages from one server to another.
-    pub fn cut(&mut self, from: usize, to: usize) {
+    pub fn cut_link(&mut self, from: usize, to: usize) {
         self.cut.insert((from - 1, to - 1));
     }
 
     /// Disconnects a server from all others.
     pub fn isolate(&mut self, number: usize) {
         for other in 1..=self.servers.len() {
-            self.cut(number, other);
-            self.cut(other, number);
+            self.cut_link(number, other);
+            self.cut_link(other, number);
         }
     }
 
     /// Loses messages of one kind, as the transcript calls them, from one server to another.
-    pub fn lose(&mut self, from: usize, to: usize, kind: &'static str) {
+    pub fn drop_messages(&mut self, from: usize, to: usize, kind: &'static str) {
         self.lost.insert((from - 1, to - 1, kind));
     }
 
     /// Repairs all links. Messages that were lost stay lost.
-    pub fn mend(&mut self) {
+    pub fn repair_links(&mut self) {
         self.cut.clear();
         self.lost.clear();
     }
 
     /// Sets the lock that clients ask for from now on.
-    pub fn lock(&mut self, path: String) {
+    pub fn set_lock_path(&mut self, path: String) {
         self.lock = path;
     }
 
     /// Holds back the messages from one server to another.
-    pub fn keep(&mut self, from: usize, to: usize) {
+    pub fn hold_messages(&mut self, from: usize, to: usize) {
         self.kept.insert((from - 1, to - 1));
     }
 
     /// Delivers the messages that were held back.
-    pub fn let_go(&mut self, from: usize, to: usize) {
+    pub fn release_messages(&mut self, from: usize, to: usize) {
         self.kept.remove(&(from - 1, to - 1));
-        self.settle();
+        self.run_until_idle();
     }
 
-    /// Makes the disk of a server hang until `fast_disk`, or until the server crashes.
+    /// Makes the disk of a server hang until `resume_disk`, or until the server crashes.
     pub fn slow_disk(&mut self, number: usize) {
         self.slow_disks.insert(number - 1);
     }
 
     /// Ends the hang of a server's disk.
-    pub fn fast_disk(&mut self, number: usize) {
+    pub fn resume_disk(&mut self, number: usize) {
         self.slow_disks.remove(&(number - 1));
-        self.settle();
+        self.run_until_idle();
     }
 
     /// Lets `ms` milliseconds pass.
-    pub fn pass(&mut self, ms: u64) {
+    pub fn advance_ms(&mut self, ms: u64) {
         let until = self.now + ms * MS;
         loop {
             let next = |server: &Server| server.next_run(self.now);
@@ -240,8 +240,8 @@ impl ScriptedCluster {
             match due.min().filter(|(at, _)| *at <= until) {
                 Some((at, index)) => {
                     self.now = self.now.max(at);
-                    self.run(index);
-                    self.settle();
+                    self.run_server(index);
+                    self.run_until_idle();
                 }
                 None => break,
             }
@@ -250,14 +250,14 @@ impl ScriptedCluster {
     }
 
     /// Lets time pass without telling events, because they only repeat themselves.
-    pub fn skip(&mut self, ms: u64) {
+    pub fn advance_silently(&mut self, ms: u64) {
         self.is_quiet = true;
-        self.pass(ms);
+        self.advance_ms(ms);
         self.is_quiet = false;
     }
 
     /// Makes a server's clock run `ppm` parts of a million too fast from now on.
-    pub fn run_clock(&mut self, number: usize, ppm: i64) {
+    pub fn set_clock_rate(&mut self, number: usize, ppm: i64) {
         let now = self.now;
         self.checkers.errors.clock_slack = SLACK;
         self.servers[number - 1].clock.set_rate(now, ppm);
@@ -272,9 +272,9 @@ impl ScriptedCluster {
 
     /// Lets time pass until a server leads and a quorum knows it. Returns the number of that
     /// server.
-    pub fn elect(&mut self) -> usize {
+    pub fn wait_for_leader(&mut self) -> usize {
         for _ in 0..10_000 {
-            self.pass(1);
+            self.advance_ms(1);
             let leads = |server: &Server| {
                 let process = server.process_ref()?;
                 let view = process.node.view();

@@ -34,7 +34,7 @@ pub enum InjectedBug {
 
 impl InjectedBug {
     /// The deliberate bug with this name.
-    pub fn named(name: &str) -> Option<Self> {
+    pub fn from_name(name: &str) -> Option<Self> {
         match name {
             "reports" => Some(Self::Reports),
             "bases" => Some(Self::Bases),
@@ -112,8 +112,8 @@ pub fn search(bounds: &Bounds) -> SearchResult {
         what: StepEvent::Begin,
         crash_after: None,
     };
-    parents.insert(first.print(), (0, begin));
-    let mut situations = BTreeSet::from([first.situation()]);
+    parents.insert(first.fingerprint(), (0, begin));
+    let mut situations = BTreeSet::from([first.servers_fingerprint()]);
     let mut queue = VecDeque::from([(0, first)]);
     let mut found = SearchResult {
         states: 1,
@@ -128,21 +128,21 @@ pub fn search(bounds: &Bounds) -> SearchResult {
         if found.states >= bounds.states || Instant::now() >= until {
             return found;
         }
-        for step in world.steps(bounds) {
+        for step in world.possible_steps(bounds) {
             found.steps += 1;
-            let next = match attempt(&world, step) {
+            let next = match try_step(&world, step) {
                 Ok(next) => next,
                 Err(law) => {
-                    let mut schedule = path(&parents, world.print());
+                    let mut schedule = schedule_to(&parents, world.fingerprint());
                     schedule.push(step);
-                    found.broken = Some((law, told(bounds, &schedule)));
+                    found.broken = Some((law, describe_schedule(bounds, &schedule)));
                     return found;
                 }
             };
-            let print = next.print();
+            let print = next.fingerprint();
             if let Entry::Vacant(vacant) = parents.entry(print) {
-                vacant.insert((world.print(), step));
-                situations.insert(next.situation());
+                vacant.insert((world.fingerprint(), step));
+                situations.insert(next.servers_fingerprint());
                 found.states += 1;
                 found.situations = situations.len();
                 queue.push_back((depth + 1, next));
@@ -155,10 +155,10 @@ pub fn search(bounds: &Bounds) -> SearchResult {
 
 /// The state after a step, or the property that the step violates. A panic of a replica is also a
 /// violation.
-fn attempt(world: &World, step: Step) -> Result<World, String> {
+fn try_step(world: &World, step: Step) -> Result<World, String> {
     let tried = catch_unwind(AssertUnwindSafe(|| {
-        let next = world.after(step)?;
-        invariants::check(&next)?;
+        let next = world.after_step(step)?;
+        invariants::check_invariants(&next)?;
         Ok(next)
     }));
     tried.unwrap_or_else(|_| {
@@ -167,7 +167,7 @@ fn attempt(world: &World, step: Step) -> Result<World, String> {
     })
 }
 
-fn path(parents: &Parents, mut print: u64) -> Vec<Step> {
+fn schedule_to(parents: &Parents, mut print: u64) -> Vec<Step> {
     let mut steps = Vec::new();
     while let Some((parent, step)) = parents.get(&print) {
         if step.what == StepEvent::Begin {
@@ -181,12 +181,12 @@ fn path(parents: &Parents, mut print: u64) -> Vec<Step> {
 }
 
 /// Describes a schedule, by playing it again.
-fn told(bounds: &Bounds, schedule: &[Step]) -> Vec<String> {
+fn describe_schedule(bounds: &Bounds, schedule: &[Step]) -> Vec<String> {
     let mut world = Rc::new(World::new(bounds));
     let mut words = Vec::new();
     for step in schedule {
-        words.push(world.words(*step));
-        match attempt(&world, *step) {
+        words.push(world.describe_step(*step));
+        match try_step(&world, *step) {
             Ok(next) => world = Rc::new(next),
             Err(law) => words.push(format!("broken: {law}")),
         }
@@ -195,7 +195,7 @@ fn told(bounds: &Bounds, schedule: &[Step]) -> Vec<String> {
 }
 
 /// Prints what a search found, as text or as one line of JSON.
-pub fn report(found: &SearchResult, cpu: Duration, json: bool) {
+pub fn print_result(found: &SearchResult, cpu: Duration, json: bool) {
     if let Some((law, schedule)) = &found.broken {
         for (number, words) in (1..).zip(schedule) {
             println!("{number:>3}  {words}");

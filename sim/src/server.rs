@@ -161,7 +161,7 @@ struct SteadyLeadership {
 impl Process {
     /// For how long something has waited for the log while this server led and was not busy
     /// otherwise.
-    pub fn delays(&self) -> Duration {
+    pub fn log_wait_time(&self) -> Duration {
         let since = self.reign.zip(self.node.view().waits_since);
         since.map_or(Duration::ZERO, |(reign, waits)| {
             reign.seen.since(reign.since.max(waits))
@@ -170,20 +170,20 @@ impl Process {
 
     /// Whether commands wait for a slot. With tiny batches over a long distance that can take
     /// seconds.
-    fn has_a_queue(&self) -> bool {
-        let loads = self.node.load();
+    fn has_queued_commands(&self) -> bool {
+        let loads = self.node.queue_usage();
         let queue = loads.iter().find(|load| load.what == "proposals");
         queue.expect("a server tells of its queue").now > 0
     }
 
     /// Updates `reign` after a round at `local`.
-    fn note_reign(&mut self, local: HostTime) {
+    fn track_leadership(&mut self, local: HostTime) {
         let view = self.node.view();
         let goes_on = |reign: &SteadyLeadership| {
             reign.ballot == view.ballot && local.since(reign.seen) <= CHECK_QUORUM
         };
         let before = self.reign.filter(goes_on);
-        let can = view.role == "leader" && !self.knows_full && !self.has_a_queue();
+        let can = view.role == "leader" && !self.knows_full && !self.has_queued_commands();
         self.reign = can.then_some(SteadyLeadership {
             ballot: view.ballot,
             since: before.map_or(local, |reign| reign.since),
@@ -271,7 +271,7 @@ impl Server {
             loops: 0,
             slow_cpu_until: 0,
             slow_disk_until: 0,
-            rand: Rand::nth(seed, "disk", index),
+            rand: Rand::nth_stream(seed, "disk", index),
             seed,
             knobs,
             sync_factor: 1,
@@ -314,10 +314,10 @@ impl Server {
 
     /// Makes the disk and the processor fast again. Later syncs do not hang: with a quorum of two,
     /// one hung disk leaves no majority.
-    pub fn mend_disk(&mut self) {
+    pub fn repair_disk(&mut self) {
         let knobs = Rc::make_mut(&mut self.knobs);
         (knobs.slow_sync_ppm, knobs.chunk_drop_ppm) = (0, 0);
-        knobs.mend_price();
+        knobs.reset_work_cost();
         self.sync_factor = 1;
         self.hangs_until = 0;
         self.slow_disk_until = 0;
@@ -326,7 +326,7 @@ impl Server {
     }
 
     /// Whether it believes that it leads.
-    pub fn leads(&self) -> bool {
+    pub fn is_leader(&self) -> bool {
         let process = self.process_ref();
         process.is_some_and(|process| process.node.view().role == "leader")
     }
@@ -342,15 +342,15 @@ impl Server {
     }
 
     /// The additional time of each of its syncs.
-    fn slowness(&self) -> Nanos {
+    fn extra_sync_time(&self) -> Nanos {
         let slow_disks = &self.knobs.slow_disks;
         slow_disks.get(self.index).copied().unwrap_or_default()
     }
 
     fn sync_delay(&mut self, now: Nanos, slow: &mut bool) -> Nanos {
-        self.rand.at(now);
+        self.rand.seek_to_time(now);
         let mut delay = self.knobs.sync_min + self.rand.exponential(self.knobs.sync_mean);
-        delay += self.slowness();
+        delay += self.extra_sync_time();
         if self.rand.chance(self.knobs.slow_sync_ppm) || now < self.slow_disk_until {
             *slow = true;
             delay = delay.saturating_mul(1_000).min(SLOW_DISK_MAX);
@@ -359,7 +359,7 @@ impl Server {
         delay.saturating_mul(self.sync_factor).max(hangs)
     }
 
-    fn serve(
+    fn start_process(
         &mut self,
         now: Nanos,
         recovered: RecoveredState,
@@ -369,13 +369,14 @@ impl Server {
         let (snapshots, restored) = kept;
         let boot = recovered.boot;
         let secrets = Secrets::new(self.token_key);
-        let seed = Seed::new(Rand::nth(self.seed ^ boot.get(), "node", self.index).any());
+        let seed =
+            Seed::new(Rand::nth_stream(self.seed ^ boot.get(), "node", self.index).next_u64());
         let local = self.clock.read(now);
         let genesis = self.genesis();
         let membership = genesis.membership();
         let known = self.joined.clone().unwrap_or_else(|| genesis.clone());
-        let config = Config::seen_by(node_id(self.index), known, membership);
-        let guests = self.door.open(&config, boot);
+        let config = Config::with_membership(node_id(self.index), known, membership);
+        let guests = self.door.new_handshake_state(&config, boot);
         let fence_floor = Fence::new(1 << 20);
         let node = Node::boot(
             &config,
@@ -415,7 +416,7 @@ impl Server {
     }
 
     /// How late the next tick of its process is.
-    pub fn ticks_late(&self, now: Nanos) -> Nanos {
+    pub fn tick_lateness(&self, now: Nanos) -> Nanos {
         let wake = self.process_ref().and_then(|process| process.wakes_at);
         let local = self.clock.clone().read(now);
         wake.map_or(0, |wake| local.since(wake).as_nanos() as Nanos)
@@ -423,10 +424,10 @@ impl Server {
 
     /// Runs one round of the host's loop. Returns the node's outputs for all inputs that were
     /// ready.
-    pub fn round(&mut self, now: Nanos) -> Vec<Output> {
+    pub fn run_round(&mut self, now: Nanos) -> Vec<Output> {
         self.round_at = now;
         let take = self.knobs.inputs_max;
-        let rand = self.rand.at(now);
+        let rand = self.rand.seek_to_time(now);
         let mut round = rand.exponential(self.knobs.round_mean);
         // The real host sends the tick last, so the node may get many inputs before it learns how
         // late it is.
@@ -437,7 +438,7 @@ impl Server {
         let ServerState::Up(process) = &mut self.life else {
             return Vec::new();
         };
-        let work_before = process.node.work();
+        let work_before = process.node.total_work();
         let mut outputs = Vec::new();
         let inputs: Vec<Input> = {
             let many = process.inbox.len().min(take);
@@ -453,7 +454,9 @@ impl Server {
         for input in inputs {
             if let Input::Space { space } = &input {
                 told = Some(*space == DiskSpace::Full);
-                process.snapshots.on_room(*space == DiskSpace::Enough);
+                process
+                    .snapshots
+                    .on_space_changed(*space == DiskSpace::Enough);
             }
             process.node.step(local, input, &mut outputs);
         }
@@ -462,12 +465,12 @@ impl Server {
         }
         process.node.step(local, Input::Flush, &mut outputs);
         process.wakes_at = process.node.wake_at();
-        process.work_took = (process.node.work() - work_before) * self.knobs.work_price;
+        process.work_took = (process.node.total_work() - work_before) * self.knobs.work_price;
         process.is_full = process.knows_full && told.is_none();
         process.knows_full = told.unwrap_or(process.knows_full);
         // With a tiny queue a leader refuses its own commands again and again.
         if self.knobs.limits.proposals.is_none() {
-            process.note_reign(local);
+            process.track_leadership(local);
         }
         process.busy_until = now + round + process.work_took;
         outputs
@@ -481,7 +484,7 @@ impl Server {
         }
         let wakes = [process.wakes_at, process.storage.wake_at()];
         let first: HostTime = wakes.into_iter().flatten().min()?;
-        let at = self.clock.when(now, first);
+        let at = self.clock.true_time_of(now, first);
         Some(at.max(process.busy_until).max(now + 1))
     }
 

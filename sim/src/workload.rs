@@ -43,7 +43,7 @@ use tenure_core::query::EventId;
 pub const ZONE: ZoneId = ZoneId::new(0);
 
 /// The name of the `index`-th user, which is also the text of its API key.
-pub fn user(index: usize) -> String {
+pub fn user_name(index: usize) -> String {
     format!("user-{index}")
 }
 
@@ -292,7 +292,7 @@ pub struct Client {
 
 /// The part of `ttl_ms` that a client may rely on, in nanoseconds, if its clock and the server's
 /// clock may both drift: ttl * (1 - 2 rho).
-fn belief_ns(ttl_ms: u64) -> u64 {
+fn lease_validity_ns(ttl_ms: u64) -> u64 {
     let rho = crate::hardware::clock::DRIFT_PPM_MAX.unsigned_abs();
     ttl_ms * (1_000_000 - 2 * rho)
 }
@@ -306,13 +306,13 @@ impl Client {
         knobs: Rc<LoadKnobs>,
         keys: Rc<[Key]>,
     ) -> Self {
-        let mut rand = Rand::nth(seed, "load", index);
+        let mut rand = Rand::nth_stream(seed, "load", index);
         let kind = match rand.below(10) {
             0..4 => RequestNaming::Session,
             4..8 => RequestNaming::Keyed,
             _ => RequestNaming::Anonymous,
         };
-        let mut clocks = Rand::nth(seed, "client clock", index);
+        let mut clocks = Rand::nth_stream(seed, "client clock", index);
         let most = crate::hardware::clock::DRIFT_PPM_MAX;
         let rate = clocks.range(0, 2 * most.unsigned_abs()) as i64 - most;
         let clock = Clock::new(0, clocks.below(1 << 50), rate);
@@ -328,10 +328,10 @@ impl Client {
             keys,
             clock,
             rand,
-            operator: Rand::nth(seed, "operator", index),
-            taker: Rand::nth(seed, "taker", index),
-            loser: Rand::nth(seed, "loser", index),
-            converter: Rand::nth(seed, "converter", index),
+            operator: Rand::nth_stream(seed, "operator", index),
+            taker: Rand::nth_stream(seed, "taker", index),
+            loser: Rand::nth_stream(seed, "loser", index),
+            converter: Rand::nth_stream(seed, "converter", index),
             config_seen: ChangeId::new(0),
             home,
             last_slot: Slot::new(0),
@@ -353,15 +353,15 @@ impl Client {
     }
 
     /// The same client as one of `count` users. With zero users the client needs no rights.
-    pub fn of_users(mut self, count: usize) -> Self {
+    pub fn with_users(mut self, count: usize) -> Self {
         if let Some(which) = self.index.checked_rem(count) {
-            self.principal = Principal::Key(KeyHash::of(user(which)));
+            self.principal = Principal::Key(KeyHash::of(user_name(which)));
         }
         self
     }
 
     /// The number of its crashes. Events that were meant for an earlier life are ignored.
-    pub const fn life(&self) -> u64 {
+    pub const fn crash_count(&self) -> u64 {
         self.life
     }
 
@@ -384,41 +384,41 @@ impl Client {
         self.session.as_ref().is_some_and(|session| session.closing)
     }
 
-    fn local(&mut self, now: Nanos) -> u64 {
+    fn local_time(&mut self, now: Nanos) -> u64 {
         self.clock.read(now).as_nanos()
     }
 
     /// The true time at which the client's clock will show `local`.
-    fn when(&self, now: Nanos, local: u64) -> Nanos {
+    fn true_time_of(&self, now: Nanos, local: u64) -> Nanos {
         if local == u64::MAX {
             return Nanos::MAX;
         }
         self.clock
-            .when(now, tenure_core::base::time::HostTime::from_nanos(local))
+            .true_time_of(now, tenure_core::base::time::HostTime::from_nanos(local))
     }
 
     /// The true time until which the checkers expect the client's belief to hold.
-    fn believed(&self, scene: &ClientContext<'_>, until: u64) -> Nanos {
-        let until_true = self.when(scene.now, until);
+    fn valid_until(&self, scene: &ClientContext<'_>, until: u64) -> Nanos {
+        let until_true = self.true_time_of(scene.now, until);
         match until_true {
             Nanos::MAX => Nanos::MAX,
             _ => until_true.saturating_sub(scene.checkers.errors.clock_slack),
         }
     }
 
-    fn number(&mut self) -> u64 {
+    fn next_number(&mut self) -> u64 {
         self.numbers += 1;
         self.numbers
     }
 
     fn request_id(&mut self) -> RequestId {
-        let number = u128::from(self.number());
+        let number = u128::from(self.next_number());
         let life = u128::from(self.life) << 64;
         RequestId::new((self.index as u128 + 1) << 96 | life | number)
     }
 
     /// The name of a new request, by the kind of this client.
-    fn name(&mut self) -> Named {
+    fn next_identity(&mut self) -> Named {
         match (self.kind, &self.session) {
             (RequestNaming::Session, Some(session)) => {
                 let id = session.id;
@@ -438,16 +438,16 @@ impl Client {
 
     /// The client wakes.
     pub fn wake(&mut self, why: WakeReason, scene: &mut ClientContext<'_>) {
-        self.rand.at(scene.now);
+        self.rand.seek_to_time(scene.now);
         match why {
-            WakeReason::Decide => self.decide(scene),
+            WakeReason::Decide => self.choose_next_action(scene),
             WakeReason::Retry { op, attempts } => self.retry(op, attempts, scene),
-            WakeReason::HangUp { request } => self.hang_up(request, scene),
+            WakeReason::HangUp { request } => self.disconnect(request, scene),
             WakeReason::KeepAlive => self.keep_alive(scene),
             WakeReason::Renew { fence } => self.renew(fence, scene),
-            WakeReason::LetGo { fence } => self.let_go(fence, scene),
+            WakeReason::LetGo { fence } => self.release(fence, scene),
             WakeReason::Write { fence } => {
-                let local = self.local(scene.now);
+                let local = self.local_time(scene.now);
                 let held = self.held.iter().find(|held| held.fence == fence);
                 if let Some(held) = held
                     && held.until > local
@@ -465,10 +465,10 @@ impl Client {
     pub fn crash(&mut self, scene: &mut ClientContext<'_>) {
         scene.marks.hit(Mark::ClientCrash);
         for held in self.held.drain(..) {
-            scene.checkers.beliefs.on_stopped(ZONE, held.fence);
+            scene.checkers.beliefs.on_abandoned(ZONE, held.fence);
         }
         for op in std::mem::take(&mut self.ops).into_values() {
-            op.stop_believing(scene);
+            op.stop_relying(scene);
         }
         let conn = self.conn();
         for (request, attempt) in std::mem::take(&mut self.attempts) {
@@ -493,7 +493,7 @@ impl Client {
         (self.index as u64) << 32 | self.life
     }
 
-    fn let_go_later(&mut self, fence: Fence, scene: &mut ClientContext<'_>) -> Nanos {
+    fn schedule_release(&mut self, fence: Fence, scene: &mut ClientContext<'_>) -> Nanos {
         let hold = self.rand.exponential(self.knobs.hold);
         scene.acts.push(ClientAction::Wake {
             at: scene.now + hold,
@@ -503,7 +503,7 @@ impl Client {
     }
 
     /// The client got a grant, and believes in it as long as its clock allows.
-    fn hold(
+    fn hold_grant(
         &mut self,
         grant: &Grant,
         token: Token,
@@ -511,9 +511,9 @@ impl Client {
         scene: &mut ClientContext<'_>,
     ) {
         let until = match grant.life {
-            Lifetime::Lease { ttl_ms } => first_sent.saturating_add(belief_ns(ttl_ms)),
+            Lifetime::Lease { ttl_ms } => first_sent.saturating_add(lease_validity_ns(ttl_ms)),
             Lifetime::Static | Lifetime::Fixed { .. } => {
-                let end = |ms| first_sent.saturating_add(belief_ns(ms));
+                let end = |ms| first_sent.saturating_add(lease_validity_ns(ms));
                 grant.remaining_ms.map_or(u64::MAX, end)
             }
             // A client that asked to close its session no longer believes in the session's grants.
@@ -528,12 +528,18 @@ impl Client {
                 Some(_) | None => return,
             },
         };
-        self.believe(grant, token, until, scene);
+        self.rely_on_grant(grant, token, until, scene);
     }
 
     /// The client believes in a grant until `until`.
-    fn believe(&mut self, grant: &Grant, token: Token, until: u64, scene: &mut ClientContext<'_>) {
-        let until_true = self.believed(scene, until);
+    fn rely_on_grant(
+        &mut self,
+        grant: &Grant,
+        token: Token,
+        until: u64,
+        scene: &mut ClientContext<'_>,
+    ) {
+        let until_true = self.valid_until(scene, until);
         let (errors, beliefs) = (&mut scene.checkers.errors, &mut scene.checkers.beliefs);
         let held = ((grant.zone, grant.fence), &grant.parts);
         beliefs.on_held(scene.now, self.index, held, until_true, errors);
@@ -552,7 +558,7 @@ impl Client {
             entries: u32::from(grant.entered > 0),
         });
         let fence = grant.fence;
-        let hold = self.let_go_later(fence, scene);
+        let hold = self.schedule_release(fence, scene);
         let write = self.rand.below(2 * hold + 1);
         scene.acts.push(ClientAction::Wake {
             at: scene.now + write,
@@ -561,7 +567,7 @@ impl Client {
         if let Lifetime::Lease { ttl_ms } = grant.life {
             let pause = ttl_ms * 1_000_000 / 3;
             // After a wait or a conversion less time may be left.
-            let is_late = until <= self.local(scene.now) + pause;
+            let is_late = until <= self.local_time(scene.now) + pause;
             let pause = if is_late { 0 } else { pause };
             scene.acts.push(ClientAction::Wake {
                 at: scene.now + pause,

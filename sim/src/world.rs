@@ -133,11 +133,11 @@ impl World {
                 )
             })
             .collect();
-        let keys: Rc<[Key]> = (0..plan.load.keys).map(key).collect();
+        let keys: Rc<[Key]> = (0..plan.load.keys).map(lock_key).collect();
         let clients = (0..plan.load.clients)
             .map(|index| {
                 let (load, keys) = (Rc::clone(&load), Rc::clone(&keys));
-                Client::new(seed, index, plan.servers, load, keys).of_users(plan.users)
+                Client::new(seed, index, plan.servers, load, keys).with_users(plan.users)
             })
             .collect();
         let wishes = plan.wishes.iter();
@@ -177,16 +177,16 @@ impl World {
         world.checkers.history.lateness.is_judged = world.plan.lateness;
         let net = &world.plan.net;
         world.checkers.history.callers.is_judged = net.duplicate_ppm == 0 && net.replay_ppm == 0;
-        match world.trace.print() {
+        match world.trace.verbosity() {
             Verbosity::No => {}
             Verbosity::All => println!("{:?}", world.plan), // all drawn options
             Verbosity::Words => println!("{HEAD}"),
         }
-        world.begin();
+        world.schedule_initial_events();
         world
     }
 
-    fn begin(&mut self) {
+    fn schedule_initial_events(&mut self) {
         for index in 0..self.servers.len() {
             let at = self.nemesis.below(20 * MS);
             self.queue.push(at, Event::PowerOn { server: index });
@@ -194,15 +194,15 @@ impl World {
         for client in 0..self.clients.len() {
             self.schedule_decision(client);
         }
-        self.expect_fault();
+        self.schedule_next_fault();
         if self.plan.graphs {
-            self.plan_graph(SECOND, failure_patterns::PatternStep::Mend);
+            self.schedule_pattern_step(SECOND, failure_patterns::PatternStep::Mend);
         }
         if self.plan.users > 0 {
             self.queue.push(0, Event::Rights);
         }
         if let Some(bad) = self.plan.bad_clock {
-            self.bend_voter(bad, false);
+            self.skew_follower_clock(bad, false);
         }
         let is_tiny = self.plan.host.limits != TinyLimits::default();
         self.marks.sometimes(is_tiny, Mark::TinyLimits);
@@ -217,7 +217,7 @@ impl World {
     }
 
     /// A client decides what to do next, if it may still begin something.
-    fn wish(&mut self, client: usize) {
+    fn on_client_decision(&mut self, client: usize) {
         self.wishes[client].pop_front();
         self.schedule_decision(client);
         if self.phase != Phase::Draining {
@@ -228,7 +228,7 @@ impl World {
     }
 
     /// From now on clients only release their locks and end their waits.
-    fn drain(&mut self) {
+    fn drain_clients(&mut self) {
         self.phase = Phase::Draining;
         for client in 0..self.clients.len() {
             self.with_client(client, |client, scene| {
@@ -249,24 +249,24 @@ impl World {
             if events > EVENTS_MAX {
                 self.checkers
                     .errors
-                    .broken("the world comes to an end", format!("{events} events"));
+                    .record("the world comes to an end", format!("{events} events"));
             }
             self.now = at;
             self.checkers.errors.now = at;
             for stream in [&mut self.nemesis, &mut self.wire, &mut self.crashes] {
-                stream.at(at);
+                stream.seek_to_time(at);
             }
-            self.happen(event);
+            self.handle_event(event);
         }
         if self.checkers.errors.first().is_none() {
-            self.judge_the_end();
+            self.check_final_state();
         }
         let locks = &self.checkers.history.locks;
         self.marks.sometimes(locks.shared > 0, Mark::ShareHeld);
         self.marks.sometimes(locks.kept > 0, Mark::LeaseKept);
         self.marks
             .sometimes(locks.shortened > 0, Mark::LeaseShortened);
-        let reproposed = self.checkers.votes.reproposed() > 0;
+        let reproposed = self.checkers.votes.reproposal_count() > 0;
         self.marks.sometimes(reproposed, Mark::Reproposed);
         Outcome {
             violation: self.checkers.errors.first().cloned(),
@@ -279,9 +279,9 @@ impl World {
         }
     }
 
-    fn happen(&mut self, event: Event) {
+    fn handle_event(&mut self, event: Event) {
         match event {
-            Event::Frame(frame) => self.arrive(*frame),
+            Event::Frame(frame) => self.on_frame_arrived(*frame),
             Event::Link {
                 server,
                 start,
@@ -291,7 +291,7 @@ impl World {
                 if self.servers[server].start == start {
                     self.marks.hit(Mark::LinkHint);
                     let peer = crate::server::node_id(peer);
-                    self.tell(server, Input::Link { peer, up });
+                    self.push_input(server, Input::Link { peer, up });
                 }
             }
             Event::Run { server, start } => self.run_server(server, start),
@@ -301,7 +301,7 @@ impl World {
                 done,
             } => {
                 if self.servers[server].start == start {
-                    self.disk_done(server, done);
+                    self.on_disk_done(server, done);
                 }
             }
             Event::PowerOn { server } => self.power_on(server),
@@ -310,53 +310,53 @@ impl World {
                 tag,
                 request,
                 sent,
-            } => self.ask(server, tag, *request, sent),
+            } => self.deliver_request(server, tag, *request, sent),
             Event::Gone { server, tag } => {
                 if let Some(process) = self.servers[server].process_ref() {
-                    self.checkers.open_requests.on_gone(process, tag);
-                    let last = self.checkers.history.applied();
-                    self.checkers.history.callers.on_gone(tag, last);
+                    self.checkers.open_requests.on_disconnected(process, tag);
+                    let last = self.checkers.history.applied_slot();
+                    self.checkers.history.callers.on_disconnected(tag, last);
                     let returns = false;
-                    self.tell(server, Input::Gone { tag, returns });
+                    self.push_input(server, Input::Gone { tag, returns });
                 }
             }
             Event::Closed { server, conn } => {
                 if self.servers[server].process_ref().is_some() {
-                    self.tell(server, Input::Closed { conn });
+                    self.push_input(server, Input::Closed { conn });
                 }
             }
             Event::Told { client, tag, reply } => {
-                self.with_client(client, |client, scene| client.told(tag, &reply, scene));
+                self.with_client(client, |client, scene| client.on_reply(tag, &reply, scene));
             }
             Event::Client { client, life, why } => {
-                if self.clients[client].life() == life {
+                if self.clients[client].crash_count() == life {
                     self.with_client(client, |client, scene| client.wake(why, scene));
                 }
             }
-            Event::Store { key, fence } => self.store(key, fence),
-            Event::Wish { client } => self.wish(client),
-            Event::Fault => self.trouble(),
-            Event::Graph { number, step } => self.graph(number, step),
+            Event::Store { key, fence } => self.write_with_fence(key, fence),
+            Event::Wish { client } => self.on_client_decision(client),
+            Event::Fault => self.inject_next_fault(),
+            Event::Graph { number, step } => self.on_pattern_step(number, step),
             Event::Reopen => self.reopen_zone(),
-            Event::Rights => self.look_at_rights(),
-            Event::Heal => self.heal(),
-            Event::Drain => self.drain(),
-            Event::Settle => self.settle(),
+            Event::Rights => self.reconcile_rights(),
+            Event::Heal => self.begin_liveness_phase(),
+            Event::Drain => self.drain_clients(),
+            Event::Settle => self.expect_convergence(),
         }
     }
 
     /// Puts an input into a server's inbox.
-    fn tell(&mut self, server: usize, input: Input) {
+    fn push_input(&mut self, server: usize, input: Input) {
         let now = self.now;
         if let Some(process) = self.servers[server].process() {
             process.inbox.push_back(input);
             let at = process.busy_until.max(now);
-            self.schedule(server, at);
+            self.schedule_round(server, at);
         }
     }
 
     /// Schedules a round of a server at `at` or earlier.
-    fn schedule(&mut self, server: usize, at: Nanos) {
+    fn schedule_round(&mut self, server: usize, at: Nanos) {
         let start = self.servers[server].start;
         let Some(process) = self.servers[server].process() else {
             return;
@@ -373,15 +373,15 @@ impl World {
         if server.is_gone || !matches!(server.life, ServerState::Down) {
             return;
         }
-        if !server.is_founder() && !self.join(index) {
+        if !server.is_founder() && !self.start_new_member(index) {
             return;
         }
         let server = &mut self.servers[index];
         if server.door.lost == Some(DataLoss::Asks) {
-            return self.ask_to_found(index);
+            return self.attempt_bootstrap(index);
         }
         server.start += 1;
-        let first = server.open(self.now, &mut self.marks, &mut self.checkers.errors);
+        let first = server.begin_boot(self.now, &mut self.marks, &mut self.checkers.errors);
         if let Some(at) = first {
             let start = server.start;
             let done = crate::server::DiskDone::Copy;
@@ -394,7 +394,7 @@ impl World {
                 },
             );
         }
-        let drifts = self.servers[index].clock.drifts();
+        let drifts = self.servers[index].clock.is_drifting();
         self.marks.sometimes(drifts, Mark::ClockDrift);
         self.trace(index, "power on");
     }
@@ -405,19 +405,23 @@ impl World {
         if matches!(server.life, ServerState::Down) {
             return;
         }
-        let opening = server.is_opening();
+        let opening = server.is_booting();
         self.marks.sometimes(opening, Mark::CrashInOpen);
         if let Some(process) = server.process_ref() {
             self.marks
                 .sometimes(process.storage.is_syncing(), Mark::CrashInSync);
-            self.marks
-                .sometimes(process.storage.is_promising(), Mark::CrashInSuperblock);
-            self.marks
-                .sometimes(process.snapshots.is_naming(), Mark::CrashBeforeFolderSync);
+            self.marks.sometimes(
+                process.storage.is_writing_superblock(),
+                Mark::CrashInSuperblock,
+            );
+            self.marks.sometimes(
+                process.snapshots.has_unsynced_name(),
+                Mark::CrashBeforeFolderSync,
+            );
         }
         self.marks.hit(Mark::Crash);
         self.marks.hit(why);
-        self.marks.sometimes(server.leads(), Mark::LeaderCrash);
+        self.marks.sometimes(server.is_leader(), Mark::LeaderCrash);
         self.mark_absence(index);
         let server = &mut self.servers[index];
         let fate = match self.crashes.below(6) {
@@ -437,14 +441,14 @@ impl World {
         }
         for peer in 0..self.servers.len() {
             if peer != index && self.crashes.chance(700_000) {
-                self.hint(peer, index, false);
+                self.notify_link_state(peer, index, false);
             }
         }
         self.trace(index, "crash");
     }
 
     /// Tells `server` after a short delay that its connection to `peer` was made or lost.
-    fn hint(&mut self, server: usize, peer: usize, up: bool) {
+    fn notify_link_state(&mut self, server: usize, peer: usize, up: bool) {
         let start = self.servers[server].start;
         let at = self.now + 100_000 + self.crashes.below(5 * MS);
         self.queue.push(
@@ -459,14 +463,14 @@ impl World {
     }
 }
 
-fn key(index: usize) -> Key {
+fn lock_key(index: usize) -> Key {
     let key = Key::from_path(&format!("sim/lock-{index}"));
     key.unwrap_or_else(|error| panic!("a path is a key: {error}"))
 }
 
 /// A clock that keeps its specification, and begins at any time.
 fn draw_clock(seed: u64, index: usize) -> Clock {
-    let mut rand = Rand::nth(seed, "clock", index);
+    let mut rand = Rand::nth_stream(seed, "clock", index);
     let most = DRIFT_PPM_MAX.unsigned_abs();
     let rate = rand.range(0, 2 * most) as i64 - DRIFT_PPM_MAX;
     Clock::new(0, rand.below(1 << 50), rate)
@@ -476,8 +480,9 @@ impl World {
     /// Adds an event at a server to the trace.
     fn trace(&mut self, index: usize, event: &str) {
         let hash = tenure_core::base::hash::hash64(event.as_bytes());
-        self.trace.add(&[self.now, index as u64, hash]);
-        self.trace.event(self.now, &self.servers[index], event);
+        self.trace.add_to_hash(&[self.now, index as u64, hash]);
+        self.trace
+            .print_event(self.now, &self.servers[index], event);
     }
 
     /// Adds a round of a server to the trace.
@@ -492,10 +497,11 @@ impl World {
                 view.applied.get(),
                 view.machine.digest(),
             ];
-            self.trace.add(&numbers);
+            self.trace.add_to_hash(&numbers);
         }
         for output in outputs {
-            self.trace.output(self.now, &self.servers[index], output);
+            self.trace
+                .print_output(self.now, &self.servers[index], output);
         }
     }
 }

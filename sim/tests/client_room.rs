@@ -41,12 +41,12 @@ fn two_clients_never_believe_in_one_lock_and_all_is_well_after_the_faults() {
             after.iter().all(|grants| *grants > 0),
             "seed {seed}: not every client gets a lock after the faults: {after:?}"
         );
-        let left = world.let_go();
+        let left = world.release_all();
         assert!(
             left.is_empty(),
             "seed {seed}: a released lock is held: {left:?}"
         );
-        let twice = world.thaw();
+        let twice = world.deliver_held_back();
         assert!(twice.is_empty(), "seed {seed}: pushed twice: {twice:?}");
         seen.add(&world.seen);
     }

@@ -3,16 +3,16 @@
 use std::collections::BTreeMap;
 use std::fs;
 use std::process::Command;
-use tenure_sim::mutants::{meaning, patches, read_table, root, table_path};
+use tenure_sim::mutants::{list_patches, patch_hash, read_table, table_path, workspace_root};
 
 #[test]
 fn every_mutant_applies() {
-    for (name, path) in patches().expect("the mutants are there") {
+    for (name, path) in list_patches().expect("the mutants are there") {
         let path = path.canonicalize().expect("the patch has a path");
         let checked = Command::new("git")
             .args(["apply", "--check"])
             .arg(&path)
-            .current_dir(root())
+            .current_dir(workspace_root())
             .output()
             .expect("git runs");
         let why = String::from_utf8_lossy(&checked.stderr);
@@ -27,11 +27,11 @@ fn each_mutant_as_it_is_has_died() {
         .into_iter()
         .map(|verdict| (verdict.name.clone(), verdict))
         .collect();
-    for (name, path) in patches().expect("the mutants are there") {
+    for (name, path) in list_patches().expect("the mutants are there") {
         let patch = fs::read_to_string(path).expect("a patch is text");
         let row = rows.remove(&name);
         let row = row.unwrap_or_else(|| panic!("{name} has no row"));
-        assert_eq!(row.patch, meaning(&patch), "{name} was another bug then");
+        assert_eq!(row.patch, patch_hash(&patch), "{name} was another bug then");
         assert!(row.killed_by.is_some(), "{name} lives");
     }
     let left: Vec<_> = rows.keys().collect();

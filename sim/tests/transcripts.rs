@@ -1,6 +1,6 @@
 //! The transcripts about Multi-Paxos match the code, and no script violates a property.
 
-use tenure_sim::scripted::scripts::{BUGS, PAGES, Script, TranscriptStatus, compare};
+use tenure_sim::scripted::scripts::{BUGS, PAGES, Script, TranscriptStatus, compare_transcript};
 
 fn all() -> impl Iterator<Item = &'static Script> {
     PAGES.iter().chain(BUGS)
@@ -9,7 +9,7 @@ fn all() -> impl Iterator<Item = &'static Script> {
 #[test]
 fn every_page_is_played_as_it_stands() {
     for page in all() {
-        let verdict = compare(page).expect("the page has its file");
+        let verdict = compare_transcript(page).expect("the page has its file");
         assert_eq!(verdict, TranscriptStatus::Same, "{}", page.name);
     }
 }

@@ -72,7 +72,7 @@ fn main() {
         cycle(&members, FILLING);
     }
     cycle(&members, behind.div_ceil(2));
-    let snapshot = newest(&members).expect("there is one");
+    let snapshot = newest_snapshot(&members).expect("there is one");
     let since = turns.iter().rev().find(|(slot, _)| *slot <= snapshot);
     let since = since.map_or(CYCLED, |(_, cycled)| *cycled);
     let behind = 2 * (next - since);
@@ -101,14 +101,14 @@ fn restart(members: &mut Members, locks: u64, next: u64) {
             continue;
         }
         let process = members.process(1);
-        process.line(PATIENCE, says, |line| line.contains(says).then_some(()));
+        process.wait_for_line(PATIENCE, says, |line| line.contains(says).then_some(()));
         phases.push((name, begun.elapsed()));
     }
-    first_answer(members.client(1), next, begun);
+    wait_for_first_grant(members.client(1), next, begun);
     let took = begun.elapsed();
     phases.push(("log applied, first lock", took));
     let used = used_ms(members.process(1).id());
-    is_held(members.client(1), locks);
+    assert_held(members.client(1), locks);
     println!(
         "restart: {:.0} ms to the first lock, {used} ms of processor time (snapshots {} MiB, segments {} MiB)",
         took.as_secs_f64() * 1e3,
@@ -136,11 +136,11 @@ fn used_ms(process: u32) -> u64 {
 
 /// Whether a complete snapshot is on the disk.
 fn has_snapshot(members: &Members) -> bool {
-    newest(members).is_some()
+    newest_snapshot(members).is_some()
 }
 
 /// The slot of the newest complete snapshot on the disk, with which its file name begins.
-fn newest(members: &Members) -> Option<Slot> {
+fn newest_snapshot(members: &Members) -> Option<Slot> {
     let entries = fs::read_dir(members.data(1).join("snap")).expect("the folder is there");
     let names = entries.map(|entry| entry.expect("it can be looked at").file_name());
     let slots = names.filter_map(|name| {
@@ -178,13 +178,13 @@ fn work(address: SocketAddr, numbers: RangeInclusive<u64>) {
                     open: BTreeMap::new(),
                 };
                 for number in numbers {
-                    worker.say(id(number, 1), take(number));
+                    worker.send(id(number, 1), take(number));
                     while worker.open.len() >= OPEN {
-                        worker.hear();
+                        worker.receive();
                     }
                 }
                 while !worker.open.is_empty() {
-                    worker.hear();
+                    worker.receive();
                 }
             });
         }
@@ -198,21 +198,21 @@ struct Worker {
 }
 
 impl Worker {
-    fn say(&mut self, id: RequestId, ask: ClientRequest) {
-        let said = self.native.say(id, &RetryIdentity::None, &ask);
+    fn send(&mut self, id: RequestId, ask: ClientRequest) {
+        let said = self.native.send_request(id, &RetryIdentity::None, &ask);
         said.expect("it listens");
         self.open.insert(id, ask);
     }
 
     /// Reads one answer. A request that the server was too busy for is sent again.
-    fn hear(&mut self) {
-        let heard = self.native.hear(Instant::now() + PATIENCE);
+    fn receive(&mut self) {
+        let heard = self.native.receive(Instant::now() + PATIENCE);
         let heard = heard.expect("it answers");
         let ask = self.open.remove(&heard.id);
         let ask = ask.unwrap_or_else(|| panic!("not asked for: {heard:?}"));
         let number = u64::try_from(heard.id.get() & u128::from(u64::MAX)).expect("it was one");
         match heard.message {
-            ServerMessage::Rejected(no) if no.retryable => self.say(heard.id, ask),
+            ServerMessage::Rejected(no) if no.retryable => self.send(heard.id, ask),
             ServerMessage::Decided {
                 answer: Answer::Granted(grant),
                 token: Some(token),
@@ -226,7 +226,7 @@ impl Worker {
                         token,
                         bound: None,
                     };
-                    self.say(id(number, 2), ClientRequest::release(proof));
+                    self.send(id(number, 2), ClientRequest::release(proof));
                 }
             }
             ServerMessage::Decided {
@@ -249,10 +249,10 @@ const fn is_granted(message: &ServerMessage) -> bool {
 }
 
 /// Asks for a new lock until the server grants it.
-fn first_answer(address: SocketAddr, number: u64, begun: Instant) {
+fn wait_for_first_grant(address: SocketAddr, number: u64, begun: Instant) {
     loop {
         let asked = Native::connect(address, PATIENCE).and_then(|mut native| {
-            native.ask(id(number, 1), &RetryIdentity::None, &take(number), PATIENCE)
+            native.request(id(number, 1), &RetryIdentity::None, &take(number), PATIENCE)
         });
         if asked.is_ok_and(|answered| is_granted(&answered.message)) {
             return;
@@ -263,10 +263,10 @@ fn first_answer(address: SocketAddr, number: u64, begun: Instant) {
 }
 
 /// Checks that lock `number` is still held.
-fn is_held(address: SocketAddr, number: u64) {
+fn assert_held(address: SocketAddr, number: u64) {
     let mut native = Native::connect(address, PATIENCE).expect("it listens");
     let other = id(number, 3);
-    let answered = native.ask(other, &RetryIdentity::None, &take(number), PATIENCE);
+    let answered = native.request(other, &RetryIdentity::None, &take(number), PATIENCE);
     let message = answered.expect("it answers").message;
     let is_held = matches!(&message, ServerMessage::Rejected(no) if no.code == codes::HELD.number);
     assert!(is_held, "{message:?}");

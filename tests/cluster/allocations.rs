@@ -53,7 +53,7 @@ fn count_each_cycle(protocol: Protocol) -> Vec<u64> {
     serve
         .env("LD_PRELOAD", library)
         .env("ALLOCATIONS", &counter);
-    members.start_by(1, serve.arg("--bootstrap"));
+    members.start_with(1, serve.arg("--bootstrap"));
     members.leader(PATIENCE);
     let read_counter = || {
         let bytes = fs::read(&counter).expect("the file is there");

@@ -1,8 +1,8 @@
 //! Backup, restore and recovery under load. The new cluster has exactly the changes up to the index
 //! that the message names, and no token, session or fence of the old cluster comes again.
 
-use crate::kill::same_digests;
-use crate::membership::votes;
+use crate::kill::assert_same_digests;
+use crate::membership::wait_until_voter;
 use serde_json::Value;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -41,18 +41,18 @@ struct Load {
     begun: AtomicUsize,
 }
 
-fn ask(http: &mut Http, method: &str, target: &str, headers: &[(&str, &str)]) -> Response {
-    let answer = http.ask(method, target, headers, PATIENCE);
+fn request(http: &mut Http, method: &str, target: &str, headers: &[(&str, &str)]) -> Response {
+    let answer = http.request(method, target, headers, PATIENCE);
     answer.expect("the server answers")
 }
 
-fn done(
+fn try_change(
     http: &mut Http,
     method: &str,
     target: &str,
     headers: &[(&str, &str)],
 ) -> Option<AckedChange> {
-    let response = http.ask(method, target, headers, PATIENCE).ok()?;
+    let response = http.request(method, target, headers, PATIENCE).ok()?;
     let index = response.header("lock-index")?.parse().ok()?;
     let answer = (response.status < 300).then(|| response.json())?;
     Some(AckedChange { index, answer })
@@ -71,16 +71,16 @@ impl AckedChange {
 impl Round {
     fn run(&mut self, http: &mut Http, releases: bool) -> Option<()> {
         let lock = format!("/v1/locks/{}", self.name);
-        let granted = done(http, "POST", &format!("{lock}?ttl=none"), &[])?;
+        let granted = try_change(http, "POST", &format!("{lock}?ttl=none"), &[])?;
         let token = [("Lock-Token", self.granted.insert(granted).text("token"))];
         if releases {
             self.released
-                .insert(done(http, "DELETE", &lock, &token))
+                .insert(try_change(http, "DELETE", &lock, &token))
                 .as_ref()?;
         }
         let push = format!("/v1/queues/{}/items?data=x", self.name);
-        self.pushed = Some(done(http, "POST", &push, &[])?);
-        self.session = Some(done(http, "POST", "/v1/sessions?ttl=1h", &[])?);
+        self.pushed = Some(try_change(http, "POST", &push, &[])?);
+        self.session = Some(try_change(http, "POST", "/v1/sessions?ttl=1h", &[])?);
         Some(())
     }
 
@@ -129,7 +129,7 @@ impl Load {
     }
 
     /// Waits for 20 more whole rounds, and returns the highest index that was answered.
-    fn goes_on(&self) -> u64 {
+    fn wait_for_progress(&self) -> u64 {
         let indexes = || {
             let rounds = self.rounds.lock().expect("no client panicked");
             let sessions = rounds.iter().filter_map(|round| round.session.as_ref());
@@ -178,7 +178,7 @@ fn restore(count: usize, old: &Members, (file, status): &(PathBuf, Value)) -> Me
 }
 
 /// Checks the state of a new cluster, and returns its highest fence.
-fn has_all_up_to(index: u64, rounds: &[Round], server: SocketAddr) -> u64 {
+fn assert_restored_up_to(index: u64, rounds: &[Round], server: SocketAddr) -> u64 {
     let http = &mut Http::connect(server, PATIENCE).expect("it listens");
     let granted = rounds.iter().filter_map(|round| round.granted.as_ref());
     let mut fence = granted
@@ -187,7 +187,7 @@ fn has_all_up_to(index: u64, rounds: &[Round], server: SocketAddr) -> u64 {
         .expect("there were grants");
     for round in rounds {
         if let Some(pushed) = &round.pushed {
-            let items = ask(
+            let items = request(
                 http,
                 "GET",
                 &format!("/v1/queues/{}/items", round.name),
@@ -203,32 +203,34 @@ fn has_all_up_to(index: u64, rounds: &[Round], server: SocketAddr) -> u64 {
             format!("/v1/locks/{}", round.name),
             [("Lock-Token", old.text("token"))],
         );
-        let holder =
-            |http: &mut Http| ask(http, "GET", &lock, &[]).json()["holders"][0]["fence"].as_u64();
+        let holder = |http: &mut Http| {
+            request(http, "GET", &lock, &[]).json()["holders"][0]["fence"].as_u64()
+        };
         assert_eq!(holder(http), was_held.then(|| old.fence()), "{round:?}");
         if was_held {
-            assert_eq!(ask(http, "DELETE", &lock, &token).status, 200);
+            assert_eq!(request(http, "DELETE", &lock, &token).status, 200);
         }
-        let new = done(http, "POST", &format!("{lock}?ttl=none"), &[]).expect("the lock is free");
+        let new =
+            try_change(http, "POST", &format!("{lock}?ttl=none"), &[]).expect("the lock is free");
         assert!(new.fence() > fence, "{new:?} after {fence}");
         fence = new.fence();
-        ask(http, "DELETE", &lock, &token);
+        request(http, "DELETE", &lock, &token);
         assert_eq!(
             holder(http),
             Some(fence),
             "an old token releases no new lock"
         );
     }
-    no_session_comes_again(rounds, http);
+    assert_no_session_reused(rounds, http);
     fence
 }
 
-fn no_session_comes_again(rounds: &[Round], http: &mut Http) {
-    let new = done(http, "POST", "/v1/sessions", &[]).expect("a session opens");
+fn assert_no_session_reused(rounds: &[Round], http: &mut Http) {
+    let new = try_change(http, "POST", "/v1/sessions", &[]).expect("a session opens");
     for old in rounds.iter().filter_map(|round| round.session.as_ref()) {
         assert!(old.text("session") < new.text("session"), "{old:?} {new:?}");
         let target = format!("/v1/sessions/{}:keepalive", old.text("session"));
-        let kept = ask(
+        let kept = request(
             http,
             "POST",
             &target,
@@ -243,32 +245,32 @@ fn a_backup_of_a_busy_cluster_is_restored_twice_and_the_new_cluster_grows() {
     let mut old = Members::new(3);
     old.start_all();
     let (backup, rounds) = Load::during(&mut old, |old, load| {
-        let answered = load.goes_on();
+        let answered = load.wait_for_progress();
         let backup = save(old, ["--endpoints", &old.client(2).to_string()]);
         assert!(index_of(&backup.1) >= answered);
-        load.goes_on();
+        load.wait_for_progress();
         (1..=3).for_each(|member| old.kill(member));
         backup
     });
     let index = index_of(&backup.1);
-    let fence = has_all_up_to(index, &rounds, restore(1, &old, &backup).http(1));
+    let fence = assert_restored_up_to(index, &rounds, restore(1, &old, &backup).http(1));
 
     let mut new = restore(3, &old, &backup);
     new.kill(1);
     new.start(1);
     new.leader(PATIENCE);
     let http = &mut Http::connect(new.http(1), PATIENCE).expect("it listens");
-    let first = done(http, "POST", "/v1/locks/first", &[]).expect("the lock is free");
+    let first = try_change(http, "POST", "/v1/locks/first", &[]).expect("the lock is free");
     assert!(first.fence() > fence, "the first restore gave {fence}");
     for newcomer in [2, 3] {
         new.invite(newcomer, &[]);
         new.start(newcomer);
-        votes(&new, newcomer);
+        wait_until_voter(&new, newcomer);
     }
-    same_digests(&new, &[1, 2, 3]);
+    assert_same_digests(&new, &[1, 2, 3]);
     new.kill(1);
     let leader = new.leader(PATIENCE);
-    has_all_up_to(index, &rounds, new.http(leader));
+    assert_restored_up_to(index, &rounds, new.http(leader));
 }
 
 /// The survivor is a follower that missed the last changes.
@@ -278,9 +280,9 @@ fn one_survivor_gives_all_that_it_has_and_says_what_is_lost() {
     old.start_all();
     let survivor = 1 + old.leader(PATIENCE) % 3;
     let ((), rounds) = Load::during(&mut old, |old, load| {
-        load.goes_on();
+        load.wait_for_progress();
         old.kill(survivor);
-        load.goes_on();
+        load.wait_for_progress();
         (1..=3)
             .filter(|it| *it != survivor)
             .for_each(|it| old.kill(it));
@@ -293,7 +295,7 @@ fn one_survivor_gives_all_that_it_has_and_says_what_is_lost() {
             .filter(move |it| it.was_held_at(index) == Some(true))
     };
     assert!((1..held(u64::MAX).count()).contains(&held(index).count()));
-    has_all_up_to(index, &rounds, restore(1, &old, &backup).http(1));
+    assert_restored_up_to(index, &rounds, restore(1, &old, &backup).http(1));
 }
 
 /// A log records its decisions late, also those that changed the voters. A server that only votes
@@ -304,9 +306,9 @@ fn the_leader_and_a_quorum_only_server_have_the_last_answered_change() {
     old.start_all();
     let leader = old.leader(PATIENCE);
     let (survivor, other) = (1 + leader % 3, 1 + (leader + 1) % 3);
-    old.operate(&["promote", &survivor.to_string(), "--quorum-only"], &[]);
+    old.run_member_command(&["promote", &survivor.to_string(), "--quorum-only"], &[]);
     wait_until("it only votes", || {
-        !crate::membership::is_reached(&old, survivor)
+        !crate::membership::is_listening(&old, survivor)
     });
     // So the survivor is part of every majority.
     old.kill(other);
@@ -314,7 +316,7 @@ fn the_leader_and_a_quorum_only_server_have_the_last_answered_change() {
     let last = std::cell::OnceCell::new();
     wait_until("a lock is granted", || {
         let http = &mut Http::connect(old.http(leader), PATIENCE).expect("it listens");
-        let granted = done(
+        let granted = try_change(
             http,
             "POST",
             "/v1/locks/last?ttl=none",
@@ -328,7 +330,7 @@ fn the_leader_and_a_quorum_only_server_have_the_last_answered_change() {
         let backup = save(&old, ["--data", &old.data(survivor).to_string_lossy()]);
         let new = restore(1, &old, &backup);
         let http = &mut Http::connect(new.http(1), PATIENCE).expect("it listens");
-        let held = ask(http, "GET", "/v1/locks/last", &[]).json();
+        let held = request(http, "GET", "/v1/locks/last", &[]).json();
         assert_eq!(
             held["holders"][0]["fence"].as_u64(),
             last.get().map(AckedChange::fence)

@@ -32,15 +32,15 @@ fn a_server_whose_messages_are_not_read_grants_locks_and_ends() {
         .arg(server.get_program())
         .args(server.get_args())
         .args(["--bootstrap", "--log-format", "json"]);
-    members.start_by(1, command.env("TENURE_LOG", "trace"));
+    members.start_with(1, command.env("TENURE_LOG", "trace"));
     members.leader(PATIENCE);
     let mut http = Http::connect(members.http(1), PATIENCE).expect("it listens");
     for number in 0..50 {
         let lock = format!("/v1/locks/{number}");
-        let answer = http.ask("POST", &lock, &[], PATIENCE);
+        let answer = http.request("POST", &lock, &[], PATIENCE);
         assert_eq!(answer.expect("it answers").status, 200);
     }
     members.signal(1, Signal::TERM);
-    let status = members.process(1).end(PATIENCE);
+    let status = members.process(1).wait_for_exit(PATIENCE);
     assert!(status.success(), "{status}");
 }

@@ -5,16 +5,16 @@ use std::time::{Duration, Instant};
 use tenure_tests::http::{Http, Response};
 use tenure_tests::members::{Members, PATIENCE};
 
-fn ask(members: &Members, member: usize, method: &str, path: &str) -> Option<Response> {
+fn request(members: &Members, member: usize, method: &str, path: &str) -> Option<Response> {
     let mut http = Http::connect(members.http(member), PATIENCE).ok()?;
-    http.ask(method, path, &[], PATIENCE).ok()
+    http.request(method, path, &[], PATIENCE).ok()
 }
 
 /// Waits until a member reports that it waits, and for which others.
-fn waits_for(members: &Members, member: usize, words: &[&str]) {
+fn expect_waiting_for(members: &Members, member: usize, words: &[&str]) {
     let until = Instant::now() + PATIENCE;
     loop {
-        let ready = ask(members, member, "GET", "/readyz");
+        let ready = request(members, member, "GET", "/readyz");
         let says = |response: &Response| {
             let text = response.json()["detail"]
                 .as_str()
@@ -30,11 +30,11 @@ fn waits_for(members: &Members, member: usize, words: &[&str]) {
     }
 }
 
-pub(crate) fn takes_a_lock(members: &Members, member: usize, lock: &str) {
+pub(crate) fn acquire_lock(members: &Members, member: usize, lock: &str) {
     let until = Instant::now() + PATIENCE;
     let path = format!("/v1/locks/{lock}?ttl=60s");
     loop {
-        let answer = ask(members, member, "POST", &path);
+        let answer = request(members, member, "POST", &path);
         if answer.as_ref().is_some_and(|answer| answer.status == 200) {
             return;
         }
@@ -51,10 +51,10 @@ fn two_of_three_wait_for_the_third_say_so_and_serve_no_client() {
     let third = members.peer(3).to_string();
     for member in [1, 2] {
         let expected = ["waiting for server 3 at", &third, "it does not answer"];
-        waits_for(&members, member, &expected);
-        let alive = ask(&members, member, "GET", "/healthz").expect("it listens");
+        expect_waiting_for(&members, member, &expected);
+        let alive = request(&members, member, "GET", "/healthz").expect("it listens");
         assert_eq!(alive.status, 200);
-        let refused = ask(&members, member, "POST", "/v1/locks/a?ttl=60s").expect("it listens");
+        let refused = request(&members, member, "POST", "/v1/locks/a?ttl=60s").expect("it listens");
         let code = refused.json()["code"].clone();
         assert_eq!((refused.status, code), (503, "not-ready".into()));
         let native = members.state(member, Duration::from_secs(2));
@@ -62,7 +62,7 @@ fn two_of_three_wait_for_the_third_say_so_and_serve_no_client() {
         let is_logged = |line: &str| line.contains("waiting for server 3").then_some(());
         members
             .process(member)
-            .line(PATIENCE, "the wait", is_logged);
+            .wait_for_line(PATIENCE, "the wait", is_logged);
     }
     let said = members.output();
     assert!(said.contains("all its members are up"), "{said}");
@@ -74,7 +74,7 @@ fn two_of_three_wait_for_the_third_say_so_and_serve_no_client() {
         "a leader {} ms after the third came",
         began.elapsed().as_millis()
     );
-    takes_a_lock(&members, 1, "a");
+    acquire_lock(&members, 1, "a");
     for member in 1..=3 {
         assert!(
             !members.data(member).join("founding").exists(),
@@ -88,16 +88,16 @@ fn two_of_three_wait_for_the_third_say_so_and_serve_no_client() {
 fn servers_that_lost_their_data_find_no_majority_for_another_history() {
     let mut members = Members::new(3);
     members.start_all();
-    takes_a_lock(&members, 1, "x");
+    acquire_lock(&members, 1, "x");
     for member in 1..=3 {
         members.kill(member);
     }
     // Server 1 is away, 2 returns without its data, and 3 is not there yet.
     fs::remove_dir_all(members.data(2)).expect("it is there");
     members.start(2);
-    waits_for(&members, 2, &["server 1", "server 3"]);
+    expect_waiting_for(&members, 2, &["server 1", "server 3"]);
     members.start(3);
-    let (code, output) = members.ended(2);
+    let (code, output) = members.wait_for_exit(2);
     assert_eq!(code, Some(70), "{output}");
     assert!(output.contains("tenure member replace 2"), "{output}");
     assert_eq!(
@@ -110,7 +110,7 @@ fn servers_that_lost_their_data_find_no_majority_for_another_history() {
     members.leader(PATIENCE);
     let until = Instant::now() + PATIENCE;
     loop {
-        let held = ask(&members, 3, "POST", "/v1/locks/x?ttl=60s").expect("it listens");
+        let held = request(&members, 3, "POST", "/v1/locks/x?ttl=60s").expect("it listens");
         if held.status == 423 {
             break;
         }
@@ -128,23 +128,23 @@ fn one_that_was_cut_off_before_it_was_formatted_goes_on_where_it_was() {
     members.start(1);
     members.start(2);
     members.start(3);
-    let (_, output) = members.ended(3);
+    let (_, output) = members.wait_for_exit(3);
     assert!(output.contains("wal"), "{output}");
     let record = members.data(3).join("founding");
     assert!(record.exists(), "it knows that it agreed");
     members.leader(PATIENCE);
-    takes_a_lock(&members, 1, "x");
+    acquire_lock(&members, 1, "x");
     fs::remove_file(&in_the_way).expect("it is there");
     // With another incarnation it would not be one of the servers that formed the cluster.
     let kept = fs::read(&record).expect("it is there");
     fs::remove_file(&record).expect("it is there");
     members.start(3);
-    let (code, output) = members.ended(3);
+    let (code, output) = members.wait_for_exit(3);
     assert_eq!(code, Some(70), "{output}");
     assert!(output.contains("tenure member replace 3"), "{output}");
     fs::write(&record, kept).expect("there is room");
     members.start(3);
-    takes_a_lock(&members, 3, "y");
+    acquire_lock(&members, 3, "y");
     assert!(!record.exists(), "it is over");
 }
 
@@ -159,15 +159,15 @@ fn lists_that_differ_are_named_on_both_sides_and_found_nothing() {
     fs::write(members.config_file(2), other).expect("the file can be written");
     members.start(1);
     members.start(2);
-    waits_for(&members, 1, &["server 2", "another list of `[members]`"]);
-    waits_for(&members, 2, &["server 1", "another list of `[members]`"]);
+    expect_waiting_for(&members, 1, &["server 2", "another list of `[members]`"]);
+    expect_waiting_for(&members, 2, &["server 1", "another list of `[members]`"]);
     members.kill(2);
     fs::write(members.config_file(2), members.config("others", 2)).expect("it can be written");
     members.start(2);
-    waits_for(&members, 1, &["server 2", "another `cluster`"]);
+    expect_waiting_for(&members, 1, &["server 2", "another `cluster`"]);
     members.kill(2);
     fs::write(members.config_file(2), right).expect("the file can be written");
     members.start(2);
     members.leader(PATIENCE);
-    takes_a_lock(&members, 2, "a");
+    acquire_lock(&members, 2, "a");
 }

@@ -1,6 +1,6 @@
 //! The files in the folder `tls` change while clients with certificates hold locks and work.
 
-use crate::tls::{authority_of, said, text};
+use crate::tls::{authority_of, output_text, text};
 use bytes::BytesMut;
 use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair, date_time_ymd};
 use std::collections::BTreeSet;
@@ -14,7 +14,7 @@ use tenure_rt::tls::{AuthorityId, Connector};
 use tenure_rt::{block_on, clock};
 use tenure_tests::binary::tenure;
 use tenure_tests::members::PATIENCE;
-use tenure_tests::network::{in_own_network, own_machine};
+use tenure_tests::network::{add_remote_address, in_network_namespace};
 use tenure_tests::process::Process;
 
 const DAY: u64 = 86_400;
@@ -63,7 +63,10 @@ struct Server {
 
 impl Server {
     fn start(client_ca: &str) -> Self {
-        let (folder, host) = (tempfile::tempdir().expect("there is room"), own_machine());
+        let (folder, host) = (
+            tempfile::tempdir().expect("there is room"),
+            add_remote_address(),
+        );
         let config = format!(
             "data = \"data\"\ntls = \"tls\"\nnames = [\"locks.example\"]\n[listen]\n\
              http = \"{host}:7600\"\nclient = \"{host}:7601\"\npeer = \"{host}:7602\"\n"
@@ -87,13 +90,13 @@ impl Server {
             http,
             process,
         };
-        server.logs("this server leads");
+        server.wait_for_log("this server leads");
         server
     }
 
-    fn logs(&self, part: &str) {
+    fn wait_for_log(&self, part: &str) {
         self.process
-            .line(PATIENCE, part, |line| line.contains(part).then_some(()));
+            .wait_for_line(PATIENCE, part, |line| line.contains(part).then_some(()));
     }
 
     /// Replaces a file in one step.
@@ -109,11 +112,15 @@ impl Server {
             .current_dir(self.folder.path())
             .output()
             .expect("it runs");
-        assert!(output.status.success(), "{command:?}: {}", said(&output));
+        assert!(
+            output.status.success(),
+            "{command:?}: {}",
+            output_text(&output)
+        );
         text(&output.stdout).trim().to_owned()
     }
 
-    fn operate(&self, words: &[&str]) -> String {
+    fn run_as_operator(&self, words: &[&str]) -> String {
         self.run(Command::new(tenure()).args(words).args(["--root", "data"]))
     }
 
@@ -254,17 +261,19 @@ async fn renew(
 fn a_hundred_certificates_and_a_new_authority_end_no_connection_and_no_lock() {
     let name =
         "certificates::a_hundred_certificates_and_a_new_authority_end_no_connection_and_no_lock";
-    in_own_network(name, || block_on(change_all()).expect("there is a runtime"));
+    in_network_namespace(name, || {
+        block_on(replace_all_certificates()).expect("there is a runtime")
+    });
 }
 
-async fn change_all() {
+async fn replace_all_certificates() {
     let (old, new) = (CompanyCa::new("old"), CompanyCa::new("new"));
     let server = Server::start(&old.pem);
     let now = clock::since_1970().as_secs();
-    let cluster = authority_of(&server.operate(&["user", "add", "ci", "--ttl", "40d"]));
+    let cluster = authority_of(&server.run_as_operator(&["user", "add", "ci", "--ttl", "40d"]));
     let key_ends = now + 40 * DAY - 60..clock::since_1970().as_secs() + 40 * DAY + 60;
-    server.operate(&["user", "add", "later"]);
-    server.operate(&["user", "allow", "cert:*", "lock *", "--zone", "*"]);
+    server.run_as_operator(&["user", "add", "later"]);
+    server.run_as_operator(&["user", "allow", "cert:*", "lock *", "--zone", "*"]);
     // Without a pair in the folder, the cluster's own certificate has the balancer's name.
     server.write("ca.crt", &server.curl(&["-k"], "/ca.crt"));
     assert!(
@@ -313,13 +322,15 @@ async fn change_all() {
 
     // A pair that does not match changes nothing, and other clients get the last one that did.
     let [_, other_key] = new.sign("locks.example", now);
-    let lines = server.process.lines();
+    let lines = server.process.line_count();
     server.write("tls/tls.key", &other_key);
     let logged =
         "the previous certificates stay in use, and the server's certificate expires in 100 days";
-    server.process.line_after(lines, PATIENCE, logged, |line| {
-        line.contains(logged).then_some(())
-    });
+    server
+        .process
+        .wait_for_line_after(lines, PATIENCE, logged, |line| {
+            line.contains(logged).then_some(())
+        });
     server.write("ca.crt", &new.pem);
     assert!(
         server

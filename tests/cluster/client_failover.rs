@@ -6,7 +6,7 @@ use std::time::Instant;
 use tenure_tests::binary::tenure;
 use tenure_tests::http::Http;
 use tenure_tests::members::{Members, PATIENCE, wait_until};
-use tenure_tests::network::{Network, in_own_network};
+use tenure_tests::network::{Network, in_network_namespace};
 use tenure_tests::process::Process;
 
 const LOCK: &str = "/v1/locks/job";
@@ -19,29 +19,31 @@ const END: &str = "0\r\n\r\n";
 #[test]
 fn clients_leave_a_server_that_is_cut_off_from_all_others() {
     let name = "client_failover::clients_leave_a_server_that_is_cut_off_from_all_others";
-    in_own_network(name, || move_on(|network, server, _| network.part(server)));
+    in_network_namespace(name, || {
+        check_client_failover(|network, server, _| network.isolate(server))
+    });
 }
 
 #[test]
 fn clients_leave_a_server_that_is_cut_off_from_the_leader() {
     let name = "client_failover::clients_leave_a_server_that_is_cut_off_from_the_leader";
-    in_own_network(name, || move_on(Network::separate));
+    in_network_namespace(name, || check_client_failover(Network::separate));
 }
 
 /// `cut` gets the server of the clients, and the leader.
-fn move_on(cut: fn(&Network, usize, usize)) {
+fn check_client_failover(cut: fn(&Network, usize, usize)) {
     let mut members = Members::in_network(3);
     members.start_all();
     let leader = members.leader(PATIENCE);
     let server = 1 + leader % 3;
     let begin = |member, method: &str, target: &str, headers: &[(&str, &str)]| {
         let mut http = Http::connect(members.http(member), PATIENCE).expect("it listens");
-        let said = http.say(method, target, headers, "");
+        let said = http.send_request(method, target, headers, "");
         said.expect("it is connected");
         http
     };
     let until = || Instant::now() + PATIENCE;
-    let answer = |mut http: Http| -> Value { http.hear(until()).expect("it answers").json() };
+    let answer = |mut http: Http| -> Value { http.receive(until()).expect("it answers").json() };
     let wait_for_queue = |lock: &str, length: u64| {
         wait_until("the claims wait", || {
             answer(begin(server, "GET", lock, &[]))["waiting"] == length
@@ -66,9 +68,11 @@ fn move_on(cut: fn(&Network, usize, usize)) {
     let poll = begin(server, "GET", "/v1/events?lock=quiet&wait=50s", &[]);
     let accept = [("Accept", "text/event-stream")];
     let mut stream = begin(server, "GET", "/v1/events?lock=quiet", &accept);
-    stream.hear_of("retry:", until()).expect("it begins");
+    stream.receive_until("retry:", until()).expect("it begins");
     let mut holder = begin(server, "POST", "/v1/locks/other?ttl=connection", &[]);
-    holder.hear_of("fence", until()).expect("it is granted");
+    holder
+        .receive_until("fence", until())
+        .expect("it is granted");
 
     cut(members.network(), server, leader);
     for wait in [keyed, connected, worker] {
@@ -76,7 +80,7 @@ fn move_on(cut: fn(&Network, usize, usize)) {
     }
     assert_eq!(answer(poll)["code"], "no-quorum");
     for mut lasting in [stream, holder] {
-        lasting.hear_of(END, until()).expect("it ends");
+        lasting.receive_until(END, until()).expect("it ends");
     }
     let position = answer(begin(leader, "POST", &format!("{WAIT}&async=true"), KEY));
     assert_eq!(position["position"], 5, "{position}");
@@ -90,6 +94,10 @@ fn move_on(cut: fn(&Network, usize, usize)) {
     )];
     answer(begin(leader, "DELETE", LOCK, &token));
     for command in &mut commands {
-        assert!(command.end(PATIENCE).success(), "{}", command.output());
+        assert!(
+            command.wait_for_exit(PATIENCE).success(),
+            "{}",
+            command.output()
+        );
     }
 }

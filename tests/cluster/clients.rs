@@ -5,7 +5,7 @@ use crate::oracle::Arrival;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
-use tenure_core::base::hash::hash64_after;
+use tenure_core::base::hash::hash64_seeded;
 use tenure_core::base::ids::{Seed, SessionId};
 use tenure_core::base::rng::Rng;
 use tenure_core::node::input::Token;
@@ -21,9 +21,9 @@ pub(crate) use native::{NativeClient, RepeatableClaim};
 use pauses::Pauses;
 
 /// How long one try may take before the next server is asked. Longer than an election.
-const TRY: Duration = Duration::from_secs(2);
+const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long a request may take in total, with all faults.
-const PATIENCE: Duration = Duration::from_secs(30);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 /// The ttl of sessions, which is longer than the whole test.
 pub(crate) const SESSION_TTL: Duration = Duration::from_secs(300);
 
@@ -75,7 +75,7 @@ pub(crate) struct Released {
 }
 
 /// Codes after which the client repeats the request to learn its outcome.
-pub(crate) fn is_passing(code: u16) -> bool {
+pub(crate) fn is_transient(code: u16) -> bool {
     [
         codes::BUSY,
         codes::NO_QUORUM,
@@ -89,10 +89,10 @@ pub(crate) fn is_passing(code: u16) -> bool {
 
 /// The random request identifiers of this client.
 fn ids(seed: u64, name: &str) -> Rng {
-    Rng::new(Seed::new(hash64_after(seed, name.as_bytes())))
+    Rng::new(Seed::new(hash64_seeded(seed, name.as_bytes())))
 }
 
 /// The part of a ttl that a client may count on its own clock (`docs/GUARANTEES.md`).
-pub(crate) fn trusted(ttl: Duration) -> Duration {
+pub(crate) fn usable_ttl(ttl: Duration) -> Duration {
     ttl.mul_f64(0.999)
 }

@@ -1,8 +1,8 @@
 //! The work queue of a controller: a channel for each object, whose item is its newest version.
 //! Workers fail and crash, and the leader is killed.
 
-use crate::kill::same_digests;
-use crate::limits::{HeldInterval, client_of, is_of_outage, progress};
+use crate::kill::assert_same_digests;
+use crate::limits::{HeldInterval, client_of, is_outage_error, wait_for_count};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -90,7 +90,7 @@ fn the_last_update_of_each_channel_is_done_despite_crashes() {
     for channel in crashed.into_iter().filter(|it| !has_version(*it, 3)) {
         assert!(attempts[&channel][0].number > 1, "a crash is an attempt");
     }
-    same_digests(&members, &[1, 2, 3]);
+    assert_same_digests(&members, &[1, 2, 3]);
 }
 
 /// Returns the channels whose items a worker had when it crashed.
@@ -115,7 +115,7 @@ async fn run(members: &mut Members, attempts: &Attempts) -> Vec<usize> {
     let mut workers: Vec<JoinHandle<()>> = workers.take(AT_ONCE).collect();
     for round in 1..=2 {
         let begun = async || lock(attempts).len();
-        progress("the channels", CHANNELS * round / 4, begun).await;
+        wait_for_count("the channels", CHANNELS * round / 4, begun).await;
         let updates = (round == 1).then(|| spawn(push_all(client.clone(), 3)));
         let leader = members.leader(PATIENCE);
         members.kill(leader);
@@ -125,17 +125,17 @@ async fn run(members: &mut Members, attempts: &Attempts) -> Vec<usize> {
         }
     }
     let gone = async || (2 * CHANNELS).saturating_sub(items_left(&client).await);
-    progress("the items", 2 * CHANNELS - TAINTED.len(), gone).await;
+    wait_for_count("the items", 2 * CHANNELS - TAINTED.len(), gone).await;
     let is_begun = |channel| lock(attempts).contains_key(channel);
     assert!(!TAINTED.iter().any(is_begun), "taints keep workers out");
     let tolerant = client.take(QUEUE).tolerates(taints);
     workers.push(spawn(work(tolerant, Arc::clone(attempts))));
-    progress("the tainted items", 2 * CHANNELS, gone).await;
+    wait_for_count("the tainted items", 2 * CHANNELS, gone).await;
     let reported = async || {
         let is_done = |all: &&Vec<Attempt>| all.iter().any(|attempt| attempt.is_done);
         lock(attempts).values().filter(is_done).count()
     };
-    progress("the reports", CHANNELS, reported).await;
+    wait_for_count("the reports", CHANNELS, reported).await;
     assert!(!workers.iter().any(JoinHandle::is_finished), "one panicked");
     crashed
 }
@@ -181,7 +181,10 @@ async fn work(request: TakeRequest, attempts: Attempts) {
     loop {
         match request.clone().wait(PATIENCE).acquire().await {
             Ok(taken) => attempt(taken, &attempts).await,
-            Err(error) => assert!(is_of_outage(&error) || error.is(codes::NO_ITEM), "{error}"),
+            Err(error) => assert!(
+                is_outage_error(&error) || error.is(codes::NO_ITEM),
+                "{error}"
+            ),
         }
     }
 }
@@ -193,7 +196,7 @@ async fn attempt(taken: ItemGuard, attempts: &Attempts) {
         fence: taken.fence(),
         version,
         number: item.attempts,
-        held: HeldInterval::of(&taken).await,
+        held: HeldInterval::measure(&taken).await,
         is_done: item.attempts > failures(channel),
     };
     let reported = match attempt.is_done {

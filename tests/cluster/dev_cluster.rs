@@ -36,13 +36,14 @@ impl DevCluster {
 
     /// The number and the process of the leader, read from the line that reports it.
     fn leader(&self, skip: usize) -> (u16, u32) {
-        self.servers.line_after(skip, PATIENCE, "a leader", |line| {
-            let rest = line.strip_prefix("Server ")?;
-            let (member, rest) = rest.split_once(" (pid ")?;
-            let (pid, rest) = rest.split_once(')')?;
-            let leads = rest.starts_with(" leads");
-            leads.then(|| Some((member.parse().ok()?, pid.parse().ok()?)))?
-        })
+        self.servers
+            .wait_for_line_after(skip, PATIENCE, "a leader", |line| {
+                let rest = line.strip_prefix("Server ")?;
+                let (member, rest) = rest.split_once(" (pid ")?;
+                let (pid, rest) = rest.split_once(')')?;
+                let leads = rest.starts_with(" leads");
+                leads.then(|| Some((member.parse().ok()?, pid.parse().ok()?)))?
+            })
     }
 
     fn http(&self, member: u16) -> Http {
@@ -56,9 +57,9 @@ impl Drop for DevCluster {
     fn drop(&mut self) {
         // When asked to stop, the process stops its servers. When it is killed, they end with its
         // pipe.
-        if !self.servers.is_over() {
+        if !self.servers.has_exited() {
             self.servers.signal(Signal::TERM);
-            self.servers.end(PATIENCE);
+            self.servers.wait_for_exit(PATIENCE);
         }
     }
 }
@@ -92,7 +93,7 @@ fn granted(response: &Response) -> (u64, String) {
 }
 
 /// Repeats a request until the answer does not depend on the election.
-fn persist(
+fn retry_request(
     tried: &DevCluster,
     member: u16,
     method: &str,
@@ -101,7 +102,9 @@ fn persist(
 ) -> Response {
     let until = Instant::now() + PATIENCE;
     loop {
-        let response = tried.http(member).ask(method, target, headers, PATIENCE);
+        let response = tried
+            .http(member)
+            .request(method, target, headers, PATIENCE);
         match response {
             Ok(response) if response.status < 500 => return response,
             other => assert!(Instant::now() < until, "{other:?}"),
@@ -115,26 +118,30 @@ fn a_waiting_request_gets_its_lock_although_the_leader_is_killed() {
     let (leader, pid) = tried.leader(0);
     let follower = 1 + leader % 3;
     let other = 1 + follower % 3;
-    let (first, token) = granted(&persist(&tried, leader, "POST", HELD, &[]));
+    let (first, token) = granted(&retry_request(&tried, leader, "POST", HELD, &[]));
 
     // One client waits at a follower, as curl does. One waits at the leader, with a key for a
     // retry.
     let mut at_follower = tried.http(follower);
     let target = format!("{WAITS}&holder=follower");
-    at_follower.say("POST", &target, &[], "").expect("it reads");
-    waiting(&tried, other, 1);
+    at_follower
+        .send_request("POST", &target, &[], "")
+        .expect("it reads");
+    wait_for_waiters(&tried, other, 1);
     let key = [("Idempotency-Key", "come-back")];
     let mut at_leader = tried.http(leader);
     let keyed = format!("{WAITS}&holder=leader");
-    at_leader.say("POST", &keyed, &key, "").expect("it reads");
-    waiting(&tried, other, 2);
+    at_leader
+        .send_request("POST", &keyed, &key, "")
+        .expect("it reads");
+    wait_for_waiters(&tried, other, 2);
 
-    let lines = tried.servers.lines();
+    let lines = tried.servers.line_count();
     let killed = Instant::now();
     signal_process(pid, Signal::KILL).expect("it runs");
     let (next, _) = tried.leader(lines);
     assert_ne!(next, leader, "another one leads");
-    let lost = at_leader.hear(Instant::now() + PATIENCE);
+    let lost = at_leader.receive(Instant::now() + PATIENCE);
     assert!(
         lost.is_err(),
         "the connection went with its server: {lost:?}"
@@ -142,31 +149,32 @@ fn a_waiting_request_gets_its_lock_although_the_leader_is_killed() {
 
     // The holder releases the lock at a server that it has not used before.
     let headers = [("Lock-Token", &*token)];
-    let released = persist(&tried, other, "DELETE", "/v1/locks/deploy/prod", &headers);
+    let released = retry_request(&tried, other, "DELETE", "/v1/locks/deploy/prod", &headers);
     assert_eq!(released.json()["already"], false, "{released:?}");
-    let response = at_follower.hear(Instant::now() + PATIENCE);
+    let response = at_follower.receive(Instant::now() + PATIENCE);
     let (second, token) = granted(&response.expect("the one at the follower hears"));
     eprintln!("granted {} ms after the kill", killed.elapsed().as_millis());
     assert!(second > first, "fences rise");
 
     // The client of the leader retries, and has kept its position.
     let mut back = tried.http(other);
-    back.say("POST", &keyed, &key, "").expect("it reads");
+    back.send_request("POST", &keyed, &key, "")
+        .expect("it reads");
     let headers = [("Lock-Token", &*token)];
-    let released = persist(&tried, next, "DELETE", "/v1/locks/deploy/prod", &headers);
+    let released = retry_request(&tried, next, "DELETE", "/v1/locks/deploy/prod", &headers);
     assert_eq!(released.json()["already"], false, "{released:?}");
-    let response = back.hear(Instant::now() + PATIENCE);
+    let response = back.receive(Instant::now() + PATIENCE);
     let (third, token) = granted(&response.expect("the one that came back hears"));
     assert!(third > second, "fences rise");
-    let again = granted(&persist(&tried, next, "POST", &keyed, &key));
+    let again = granted(&retry_request(&tried, next, "POST", &keyed, &key));
     assert_eq!(again, (third, token), "a retry's answer is the first one's");
 }
 
 /// Waits until this many clients wait for the lock.
-fn waiting(tried: &DevCluster, member: u16, count: u64) {
+fn wait_for_waiters(tried: &DevCluster, member: u16, count: u64) {
     let until = Instant::now() + PATIENCE;
     loop {
-        let response = persist(tried, member, "GET", "/v1/locks/deploy/prod", &[]);
+        let response = retry_request(tried, member, "GET", "/v1/locks/deploy/prod", &[]);
         if response.json()["waiting"] == count {
             return;
         }
@@ -189,7 +197,7 @@ fn the_command_is_dead_before_another_gets_its_lock() {
     command.args(["--", "sh", "-c", script]);
     let mut wrapper = Process::start(&mut command);
     let number = |word: &str| {
-        wrapper.line(PATIENCE, word, |line| {
+        wrapper.wait_for_line(PATIENCE, word, |line| {
             line.strip_prefix(word)?.trim().parse().ok()
         })
     };
@@ -198,14 +206,14 @@ fn the_command_is_dead_before_another_gets_its_lock() {
 
     let mut waits = Http::connect(members.http(other), PATIENCE).expect("it listens");
     waits
-        .say("POST", "/v1/locks/wrapped?wait=60s&ttl=60s", &[], "")
+        .send_request("POST", "/v1/locks/wrapped?wait=60s&ttl=60s", &[], "")
         .expect("it reads");
     members.signal(follower, Signal::STOP);
-    let response = waits.hear(Instant::now() + Duration::from_secs(60));
+    let response = waits.receive(Instant::now() + Duration::from_secs(60));
     let is_dead = !is_alive(child) && !is_alive(group);
     granted(&response.expect("the next one gets the lock"));
     assert!(is_dead, "the command ran on: {}", wrapper.output());
-    let status = wrapper.end(PATIENCE);
+    let status = wrapper.wait_for_exit(PATIENCE);
     assert_eq!(status.code(), Some(74), "{}", wrapper.output());
     members.signal(follower, Signal::CONT);
 }
@@ -218,7 +226,7 @@ fn development_servers_with_data_make_no_other_token_key() {
     command.args(["serve", "--dev", "--servers", "2", "--port"]);
     command.arg(free_ports().to_string());
     let mut servers = Process::start(command.arg("--data").arg(folder.path()));
-    assert!(!servers.end(PATIENCE).success());
+    assert!(!servers.wait_for_exit(PATIENCE).success());
     let output = servers.output();
     assert!(output.contains("token.key does not exist"), "{output}");
 }

@@ -4,11 +4,11 @@ use serde_json::Value;
 use std::process::Command;
 use tenure_tests::binary::tenure;
 use tenure_tests::members::{Members, PATIENCE, wait_until};
-use tenure_tests::network::in_own_network;
+use tenure_tests::network::in_network_namespace;
 
 /// The problems that `doctor` reports, without those of disks: the disk of the test machine may be
 /// slow.
-fn found(words: &[&str]) -> Vec<String> {
+fn reported_problems(words: &[&str]) -> Vec<String> {
     let output = Command::new(tenure())
         .args(["doctor", "-o", "json"])
         .args(words)
@@ -29,7 +29,7 @@ fn found(words: &[&str]) -> Vec<String> {
 }
 
 /// Waits until all servers know the leader, which knows it first.
-fn all_know_the_leader(members: &Members) {
+fn wait_until_leader_known(members: &Members) {
     wait_until("all know a leader", || {
         (1..=3).all(|member| {
             let state = members.state(member, PATIENCE);
@@ -50,15 +50,15 @@ fn a_doctor_finds_what_is_wrong_and_nothing_else() {
     };
     let before = files();
     assert_eq!(
-        found(&["--config", file]),
+        reported_problems(&["--config", file]),
         [""; 0],
         "before the first start"
     );
     assert_eq!(files(), before, "nothing was made");
 
     members.start_all();
-    all_know_the_leader(&members);
-    let taken = found(&["--config", file]);
+    wait_until_leader_known(&members);
+    let taken = reported_problems(&["--config", file]);
     assert_eq!(taken.len(), 3, "{taken:?}");
     assert!(
         taken[2].starts_with("wrong: the server can't listen for HTTP at "),
@@ -67,20 +67,23 @@ fn a_doctor_finds_what_is_wrong_and_nothing_else() {
 
     let endpoints = [1, 2, 3].map(|member| members.client(member).to_string());
     let endpoints = endpoints.join(",");
-    assert_eq!(found(&["--endpoints", &endpoints]), [""; 0]);
+    assert_eq!(reported_problems(&["--endpoints", &endpoints]), [""; 0]);
     let stranger = format!("{endpoints},127.0.0.1:9");
     let wanted = "wrong: 127.0.0.1:9 belongs to no member, and no server answers there";
-    assert_eq!(found(&["--endpoints", &stranger]), [wanted]);
+    assert_eq!(reported_problems(&["--endpoints", &stranger]), [wanted]);
 
     let leader = members.leader(PATIENCE);
     let [first, second] = [leader % 3 + 1, (leader + 1) % 3 + 1];
     members.kill(first);
     let down = format!("wrong: server {first} does not answer");
     let spare = "odd: 2 of 3 voters answer, and no more may fail";
-    assert_eq!(found(&["--endpoints", &endpoints]), [&down, spare]);
+    assert_eq!(
+        reported_problems(&["--endpoints", &endpoints]),
+        [&down, spare]
+    );
 
     members.kill(second);
-    let lost = found(&["--endpoints", &endpoints]);
+    let lost = reported_problems(&["--endpoints", &endpoints]);
     let needed = "wrong: 1 of 3 voters answer, and 2 are needed".to_owned();
     assert!(lost.contains(&needed), "{lost:?}");
 }
@@ -89,20 +92,20 @@ fn a_doctor_finds_what_is_wrong_and_nothing_else() {
 #[test]
 fn a_server_that_hears_no_other_is_named_and_the_rest_is_well() {
     let name = "doctor::a_server_that_hears_no_other_is_named_and_the_rest_is_well";
-    in_own_network(name, || {
+    in_network_namespace(name, || {
         let mut members = Members::in_network(3);
         members.start_all();
-        all_know_the_leader(&members);
+        wait_until_leader_known(&members);
         let lost = members.leader(PATIENCE) % 3 + 1;
-        members.network().part(lost);
+        members.network().isolate(lost);
         wait_until("it knows no leader", || {
             let state = members.state(lost, PATIENCE);
             state.is_some_and(|state| state.leader.is_none())
         });
-        let leader = members.leader_but(lost, PATIENCE);
+        let leader = members.leader_except(lost, PATIENCE);
         let endpoint = members.client(lost).to_string();
         let wanted = format!("wrong: server {lost} knows no leader, but server {leader} leads");
-        assert_eq!(found(&["--endpoints", &endpoint]), [wanted]);
+        assert_eq!(reported_problems(&["--endpoints", &endpoint]), [wanted]);
     });
 }
 
@@ -113,5 +116,8 @@ fn an_endpoint_of_another_cluster_is_named() {
     theirs.start_all();
     let (own, other) = (ours.client(1), theirs.client(1));
     let wanted = format!("wrong: {other} belongs to another cluster");
-    assert_eq!(found(&["--endpoints", &format!("{own},{other}")]), [wanted]);
+    assert_eq!(
+        reported_problems(&["--endpoints", &format!("{own},{other}")]),
+        [wanted]
+    );
 }

@@ -1,7 +1,7 @@
 //! A server is taken down for maintenance, under load.
 
-use crate::faults::{progress, say};
-use crate::kill::{same_digests, seed, servers};
+use crate::faults::{log_step, wait_for_progress};
+use crate::kill::{assert_same_digests, seed, servers};
 use crate::workload;
 use rustix::process::Signal;
 use std::io::{BufRead, BufReader, Write};
@@ -15,16 +15,16 @@ use tenure_tests::members::{Members, PATIENCE};
 
 const CLIENTS: u64 = 24;
 
-fn ready(members: &Members, member: usize) -> Option<Response> {
+fn get_readyz(members: &Members, member: usize) -> Option<Response> {
     let mut http = Http::connect(members.http(member), PATIENCE).ok()?;
-    http.ask("GET", "/readyz", &[], PATIENCE).ok()
+    http.request("GET", "/readyz", &[], PATIENCE).ok()
 }
 
 /// Waits until `/readyz` of a member is as expected.
-fn until_ready(members: &Members, member: usize, is_so: impl Fn(&Response) -> bool) {
+fn wait_for_readyz(members: &Members, member: usize, is_so: impl Fn(&Response) -> bool) {
     let until = Instant::now() + PATIENCE;
     loop {
-        let ready = ready(members, member);
+        let ready = get_readyz(members, member);
         if ready.as_ref().is_some_and(&is_so) {
             return;
         }
@@ -33,7 +33,7 @@ fn until_ready(members: &Members, member: usize, is_so: impl Fn(&Response) -> bo
     }
 }
 
-fn says_drains(ready: &Response) -> bool {
+fn is_draining(ready: &Response) -> bool {
     ready.status == 503
         && ready.json()["detail"]
             .as_str()
@@ -49,41 +49,41 @@ fn a_leader_is_drained_taken_down_and_brought_back_under_load() {
     let mut members = Members::new(3);
     members.start_all();
     let (load, clients) = workload::begin(servers(&members, 3), seed, CLIENTS);
-    progress(&load, "at first");
+    wait_for_progress(&load, "at first");
     let leader = members.leader(PATIENCE);
     let id = leader.to_string();
-    say(&load, &format!("{leader} drains"));
-    let printed = members.operate(&["drain", &id], &["--wait"]);
+    log_step(&load, &format!("{leader} drains"));
+    let printed = members.run_member_command(&["drain", &id], &["--wait"]);
     assert!(printed.contains("leads."), "{printed}");
-    let next = members.leader_but(leader, PATIENCE);
+    let next = members.leader_except(leader, PATIENCE);
     assert_ne!(next, leader);
-    until_ready(&members, leader, says_drains);
-    let listed = members.operate(&["ls"], &[]);
+    wait_for_readyz(&members, leader, is_draining);
+    let listed = members.run_member_command(&["ls"], &[]);
     assert_eq!(listed.matches("drains").count(), 1, "{listed}");
-    progress(&load, "while one drains");
+    wait_for_progress(&load, "while one drains");
 
     members.signal(leader, Signal::TERM);
-    let (code, output) = members.ended(leader);
+    let (code, output) = members.wait_for_exit(leader);
     assert_eq!(code, Some(0), "{output}");
-    progress(&load, "while it is down");
+    wait_for_progress(&load, "while it is down");
     members.start(leader);
     // The log contains the mark, so a restart does not remove it.
-    until_ready(&members, leader, says_drains);
-    progress(&load, "when it is back");
-    members.operate(&["undrain", &id], &[]);
-    until_ready(&members, leader, |ready| ready.status == 200);
-    progress(&load, "when it serves again");
+    wait_for_readyz(&members, leader, is_draining);
+    wait_for_progress(&load, "when it is back");
+    members.run_member_command(&["undrain", &id], &[]);
+    wait_for_readyz(&members, leader, |ready| ready.status == 200);
+    wait_for_progress(&load, "when it serves again");
     load.end(clients);
-    load.verdict(&members);
-    same_digests(&members, &[1, 2, 3]);
+    load.assert_no_violations(&members);
+    assert_same_digests(&members, &[1, 2, 3]);
 }
 
 #[test]
 fn the_last_server_that_may_lead_never_drains() {
     let mut members = Members::new(3);
     members.start_all();
-    members.operate(&["drain", "1"], &[]);
-    members.operate(&["drain", "2"], &[]);
+    members.run_member_command(&["drain", "1"], &[]);
+    members.run_member_command(&["drain", "2"], &[]);
     let refused = Command::new(tenure())
         .args(["member", "drain", "3", "--endpoints"])
         .arg(members.client(3).to_string())
@@ -114,14 +114,14 @@ fn a_connection_lock_ends_before_another_client_gets_it() {
     let mut lines = BufReader::new(stream).lines().map_while(Result::ok);
     let granted = lines.find(|line| line.contains("\"fence\""));
     assert!(granted.is_some(), "{}", members.output());
-    members.operate(&["drain", "3"], &[]);
+    members.run_member_command(&["drain", "3"], &[]);
     let first = thread::spawn(move || {
         // The last chunk of the answer.
         let end = lines.find(|line| line == "0");
         (end, Instant::now())
     });
     let mut http = Http::connect(members.http(1), PATIENCE).expect("it listens");
-    let next = http.ask("POST", "/v1/locks/a?wait=60s", &[], 3 * PATIENCE);
+    let next = http.request("POST", "/v1/locks/a?wait=60s", &[], 3 * PATIENCE);
     let taken = Instant::now();
     assert_eq!(next.expect("it answers").status, 200);
     let (end, ended) = first.join().expect("it reads");

@@ -110,7 +110,7 @@ impl DurableLocks {
             let released = self.owner.release(&stand.lock, true).expect("it is ours");
             assert!(!released.already, "{:?}", stand.lock);
             let (_, claim, again) = &stand.waiting;
-            let first = granted(stand.session.come_back(claim, again));
+            let first = granted(stand.session.resume_claim(claim, again));
             assert!(first.fence > stand.lock.fence, "fences rise: {first:?}");
             let (_, claim, again) = &stand.behind;
             let early = stand.session.inspect(&stand.lock.key).expect("it is seen");
@@ -120,7 +120,7 @@ impl DurableLocks {
             );
             let released = stand.session.release(&first, false).expect("it is ours");
             assert!(!released.already, "{first:?}");
-            let second = granted(stand.keyed.come_back(claim, again));
+            let second = granted(stand.keyed.resume_claim(claim, again));
             assert!(second.fence > first.fence, "fences rise: {second:?}");
             let released = stand.session.release(&stand.own, false);
             assert!(!released.expect("it is ours").already, "{:?}", stand.own);

@@ -21,7 +21,7 @@ const WAIT: Duration = Duration::from_secs(300);
 
 /// A server with the zones `default` and `quiet`.
 fn start() -> Members {
-    let mut members = Members::found(1);
+    let mut members = Members::bootstrap(1);
     members.leader(PATIENCE);
     let mut command = Command::new(tenure());
     command.args(["zone", "quiet", "locks=10", "--endpoints"]);
@@ -38,15 +38,15 @@ fn connect(members: &Members, zone: &str) -> Native {
 
 /// The next answer of the log, with its position.
 fn answer(native: &mut Native) -> (Answer, Slot) {
-    let heard = native.hear(Instant::now() + WAIT).expect("it answers");
+    let heard = native.receive(Instant::now() + WAIT).expect("it answers");
     match heard.message {
         ServerMessage::Decided { answer, slot, .. } => (answer, slot),
         other => panic!("{other:?}"),
     }
 }
 
-fn ask(native: &mut Native, ask: &ClientRequest) -> Answer {
-    let sent = native.say(RequestId::default(), &RetryIdentity::None, ask);
+fn request(native: &mut Native, ask: &ClientRequest) -> Answer {
+    let sent = native.send_request(RequestId::default(), &RetryIdentity::None, ask);
     sent.expect("it reads");
     answer(native).0
 }
@@ -61,7 +61,7 @@ fn take_many(native: &mut Native, terms: impl Fn(u64) -> (RetryIdentity, Lifetim
         let parts = LockSet::new((0..64).map(part).collect()).expect("they differ");
         let (client, life) = terms(number);
         let claim = ClientRequest::Acquire(Acquire::of(parts, life));
-        let sent = native.say(RequestId::new(number.into()), &client, &claim);
+        let sent = native.send_request(RequestId::new(number.into()), &client, &claim);
         sent.expect("it reads");
         if number % BATCH == 0 {
             (0..BATCH).for_each(|_| assert!(matches!(answer(native).0, Answer::Granted(_))));
@@ -77,7 +77,7 @@ impl Waiter {
     fn after_lease(mut native: Native, path: &str, ttl_ms: u64) -> Self {
         for life in [Lifetime::Lease { ttl_ms }, Lifetime::Static] {
             let claim = acquire(path, Mode::Exclusive, life, WAIT, "quiet");
-            let sent = native.say(RequestId::default(), &RetryIdentity::None, &claim);
+            let sent = native.send_request(RequestId::default(), &RetryIdentity::None, &claim);
             sent.expect("it reads");
         }
         assert!(matches!(answer(&mut native).0, Answer::Granted(_)));
@@ -105,7 +105,7 @@ fn leases_of_all_zones_pass_on_before_the_last_lock_of_a_closed_session() {
         threads: true,
         grace_ms: None,
     };
-    let Answer::SessionOpened { session, .. } = ask(&mut owner, &open) else {
+    let Answer::SessionOpened { session, .. } = request(&mut owner, &open) else {
         panic!("no session")
     };
     take_many(&mut owner, |number| {
@@ -119,13 +119,13 @@ fn leases_of_all_zones_pass_on_before_the_last_lock_of_a_closed_session() {
     let mut last = connect(&members, "default");
     let path = format!("{CLAIMS}/0");
     let claim = acquire(&path, Mode::Exclusive, Lifetime::Static, WAIT, "last");
-    assert!(matches!(ask(&mut last, &claim), Answer::Queued { .. }));
+    assert!(matches!(request(&mut last, &claim), Answer::Queued { .. }));
     // The end of one lease tells when to close the session: shortly before the end of the others.
     let clock = Waiter::after_lease(connect(&members, "quiet"), "clock", 500);
     let zones = ["default", "quiet"];
     let quiet = zones.map(|zone| Waiter::after_lease(connect(&members, zone), "lease", 550));
     clock.granted_at();
-    let closed = ask(&mut owner, &ClientRequest::CloseSession { session });
+    let closed = request(&mut owner, &ClientRequest::CloseSession { session });
     assert!(matches!(closed, Answer::SessionClosed { .. }), "{closed:?}");
     let (quiet, last) = (quiet.map(Waiter::granted_at), Waiter(last).granted_at());
     assert!(quiet.iter().all(|slot| *slot < last), "{quiet:?} {last:?}");

@@ -12,7 +12,7 @@ use tenure_tests::native::{Native, acquire};
 
 /// A failover takes milliseconds after a kill, and up to 0.2 s otherwise (docs/PERFORMANCE.md).
 /// A busy machine may stall now and then, but not for seconds in half of the cases.
-const MIDDLE_MAX: Duration = Duration::from_secs(3);
+const MEDIAN_MAX: Duration = Duration::from_secs(3);
 
 /// A client of another server, connected before the leader fails.
 pub(crate) struct Probe(Native);
@@ -43,7 +43,7 @@ impl Probe {
         let path = format!("failover/{number}");
         let ask = acquire(&path, Mode::Exclusive, life, Duration::ZERO, "probe");
         let id = RequestId::new(u128::from(number) << 64 | 1);
-        let answered = self.0.ask(id, &RetryIdentity::None, &ask, PATIENCE);
+        let answered = self.0.request(id, &RetryIdentity::None, &ask, PATIENCE);
         let message = answered.expect("its own wire is whole").message;
         matches!(
             message,
@@ -56,7 +56,7 @@ impl Probe {
 }
 
 /// Prints the durations, for `docs/PERFORMANCE.md`. Returns the median.
-pub(crate) fn told(what: &str, mut took: Vec<Duration>) -> Duration {
+pub(crate) fn print_durations(what: &str, mut took: Vec<Duration>) -> Duration {
     took.sort_unstable();
     let (middle, worst) = (took[(took.len() - 1) / 2], took[took.len() - 1]);
     println!(
@@ -66,8 +66,8 @@ pub(crate) fn told(what: &str, mut took: Vec<Duration>) -> Duration {
     middle
 }
 
-/// Checks that the median is below [`MIDDLE_MAX`].
-pub(crate) fn was_quick(what: &str, took: Vec<Duration>) {
-    let middle = told(what, took);
-    assert!(middle < MIDDLE_MAX, "{what}: {middle:.1?}");
+/// Checks that the median is below [`MEDIAN_MAX`].
+pub(crate) fn assert_quick(what: &str, took: Vec<Duration>) {
+    let middle = print_durations(what, took);
+    assert!(middle < MEDIAN_MAX, "{what}: {middle:.1?}");
 }

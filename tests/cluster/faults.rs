@@ -1,6 +1,6 @@
 //! Faults of the servers, and the progress of the clients between them.
 
-use crate::failover::{Probe, was_quick};
+use crate::failover::{Probe, assert_quick};
 use crate::workload::Load;
 use rustix::process::Signal;
 use std::time::{Duration, Instant};
@@ -12,14 +12,14 @@ const PROGRESS: u64 = 60;
 /// How long a server is stopped.
 const STOP: Duration = Duration::from_secs(3);
 
-pub(crate) fn say(load: &Load, what: &str) {
+pub(crate) fn log_step(load: &Load, what: &str) {
     let seconds = load.begin.elapsed().as_secs_f64();
     eprintln!("{seconds:5.1} s  {what}; {}", load.oracle.tally());
 }
 
 /// Kills and stops the leader and a follower in turn, and brings each back. Checks that without a
 /// leader clients do not wait for seconds.
-pub(crate) fn in_turn(members: &mut Members, load: &Load) {
+pub(crate) fn fail_in_turn(members: &mut Members, load: &Load) {
     let (mut killed, mut stopped) = (Vec::new(), Vec::new());
     for round in 0..2 {
         let leader = members.leader(PATIENCE);
@@ -31,13 +31,13 @@ pub(crate) fn in_turn(members: &mut Members, load: &Load) {
         let follower = self::follower(members, round + 1);
         stop(members, load, follower);
     }
-    was_quick("killed, to the next grant", killed);
-    was_quick("stopped, to the next grant", stopped);
+    assert_quick("killed, to the next grant", killed);
+    assert_quick("stopped, to the next grant", stopped);
 }
 
 /// Kills all three servers at once, and starts them again.
-pub(crate) fn all_at_once(members: &mut Members, load: &Load) {
-    say(load, "kill -9 of all");
+pub(crate) fn restart_all(members: &mut Members, load: &Load) {
+    log_step(load, "kill -9 of all");
     for member in 1..=3 {
         // All are killed before the first one is waited for.
         members.signal(member, Signal::KILL);
@@ -46,7 +46,7 @@ pub(crate) fn all_at_once(members: &mut Members, load: &Load) {
         members.kill(member);
     }
     members.start_all();
-    progress(load, "after all were killed");
+    wait_for_progress(load, "after all were killed");
 }
 
 fn follower(members: &mut Members, which: usize) -> usize {
@@ -57,35 +57,35 @@ fn follower(members: &mut Members, which: usize) -> usize {
 /// Kills a member and starts it again. Returns how long it took until a lock was granted without
 /// it.
 fn kill(members: &mut Members, load: &Load, member: usize) -> Duration {
-    say(load, &format!("kill -9 of {member}"));
+    log_step(load, &format!("kill -9 of {member}"));
     let mut probe = Probe::at(members, 1 + member % 3);
     members.kill(member);
     let grant = probe.next_grant(members);
     members.leader(PATIENCE);
-    progress(load, "while one is down");
+    wait_for_progress(load, "while one is down");
     members.start(member);
-    caught_up(members, member);
+    wait_for_catch_up(members, member);
     grant
 }
 
 /// Stops a member and continues it. Returns how long it took until a lock was granted without it.
 fn stop(members: &mut Members, load: &Load, member: usize) -> Duration {
-    say(load, &format!("SIGSTOP of {member}"));
+    log_step(load, &format!("SIGSTOP of {member}"));
     let mut probe = Probe::at(members, 1 + member % 3);
     let stopped = Instant::now();
     members.signal(member, Signal::STOP);
     let grant = probe.next_grant(members);
-    members.leader_but(member, PATIENCE);
-    progress(load, "while one is stopped");
+    members.leader_except(member, PATIENCE);
+    wait_for_progress(load, "while one is stopped");
     // The duration of the fault.
     std::thread::sleep(STOP.saturating_sub(stopped.elapsed()));
     members.signal(member, Signal::CONT);
-    caught_up(members, member);
+    wait_for_catch_up(members, member);
     grant
 }
 
 /// Waits until a server has applied the log up to the leader's position at this moment.
-fn caught_up(members: &mut Members, member: usize) {
+fn wait_for_catch_up(members: &mut Members, member: usize) {
     let leader = members.leader(PATIENCE);
     let state = members.state(leader, PATIENCE);
     let wanted = state.map_or(Slot::new(0), |state| state.applied);
@@ -104,7 +104,7 @@ fn caught_up(members: &mut Members, member: usize) {
     }
 }
 
-pub(crate) fn progress(load: &Load, when: &str) {
+pub(crate) fn wait_for_progress(load: &Load, when: &str) {
     let wanted = load.oracle.counted("granted") + PROGRESS;
     let until = Instant::now() + PATIENCE;
     while load.oracle.counted("granted") < wanted {

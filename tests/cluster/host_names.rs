@@ -1,8 +1,8 @@
 //! Members with host names, and a balancer in front of all members.
 
-use crate::bootstrap::takes_a_lock;
-use crate::kill::same_digests;
-use crate::membership::{listed, votes};
+use crate::bootstrap::acquire_lock;
+use crate::kill::assert_same_digests;
+use crate::membership::{list_members, wait_until_voter};
 use std::fs;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
@@ -14,7 +14,7 @@ use tenure_tests::members::{Members, PATIENCE};
 
 /// A name that the resolver knows without a file or a server: the old notation of IP addresses, in
 /// one, two or four parts. Tenure treats it as a host name, and each member has another one.
-fn named(address: SocketAddr, how: usize) -> String {
+fn host_name(address: SocketAddr, how: usize) -> String {
     let SocketAddr::V4(v4) = address else {
         panic!("tests are on 127.0.0.0/8");
     };
@@ -32,15 +32,15 @@ fn named(address: SocketAddr, how: usize) -> String {
 #[test]
 fn a_browser_opens_a_server_only_by_its_names() {
     let mut members = Members::new(1);
-    let config = format!("names = [\"locks.example\"]\n{}", members.listening(1));
+    let config = format!("names = [\"locks.example\"]\n{}", members.listen_config(1));
     fs::write(members.config_file(1), config).expect("there is room");
     members.start_all();
     for (host, status) in [("Locks.example:7600", 200), ("other.example:7600", 400)] {
         let mut http = Http::connect(members.http(1), PATIENCE).expect("it listens");
         let request =
             format!("GET /v1/locks HTTP/1.1\r\nHost: {host}\r\nOrigin: http://{host}\r\n\r\n");
-        http.send(request.as_bytes()).expect("it listens");
-        let answer = http.hear(Instant::now() + PATIENCE).expect("it answers");
+        http.send_raw(request.as_bytes()).expect("it listens");
+        let answer = http.receive(Instant::now() + PATIENCE).expect("it answers");
         assert_eq!(answer.status, status, "{answer:?}");
     }
 }
@@ -56,33 +56,33 @@ fn members_that_are_listed_by_names_find_each_other() {
                 members.client(other),
                 members.http(other),
             ] {
-                text = text.replace(&at.to_string(), &named(at, other));
+                text = text.replace(&at.to_string(), &host_name(at, other));
             }
         }
         assert!(!text.contains(&members.peer(1).to_string()));
         fs::write(members.config_file(member), text).expect("it can be written");
     }
     members.start_all();
-    takes_a_lock(&members, 1, "a");
+    acquire_lock(&members, 1, "a");
     let dead = members.leader(PATIENCE);
     members.kill(dead);
-    let left = members.leader_but(dead, PATIENCE);
-    takes_a_lock(&members, left, "b");
-    let shown = listed(&members, left).expect("it leads");
-    assert_eq!(shown["members"][0]["peer"], named(members.peer(1), 1));
+    let left = members.leader_except(dead, PATIENCE);
+    acquire_lock(&members, left, "b");
+    let shown = list_members(&members, left).expect("it leads");
+    assert_eq!(shown["members"][0]["peer"], host_name(members.peer(1), 1));
     members.start(dead);
-    takes_a_lock(&members, dead, "c");
-    same_digests(&members, &[1, 2, 3]);
+    acquire_lock(&members, dead, "c");
+    assert_same_digests(&members, &[1, 2, 3]);
 }
 
 /// Its first request goes to a dead server, and the next to one that does not lead.
 #[test]
 fn a_server_joins_through_a_balancer_whichever_member_it_meets() {
-    let mut members = Members::found(4);
+    let mut members = Members::bootstrap(4);
     for newcomer in [2, 3] {
         members.invite(newcomer, &[]);
         members.start(newcomer);
-        votes(&members, newcomer);
+        wait_until_voter(&members, newcomer);
     }
     let leader = members.leader(PATIENCE);
     let follower = 1 + leader % 3;
@@ -96,10 +96,10 @@ fn a_server_joins_through_a_balancer_whichever_member_it_meets() {
     fs::write(members.config_file(4), text).expect("it can be written");
     members.invite(4, &[]);
     members.start(4);
-    votes(&members, 4);
+    wait_until_voter(&members, 4);
     // The follower is enough, unless the request meets a change of leader, as on a slow disk.
     let has_changed = members.leader(PATIENCE) != leader;
-    let (mut handed, output) = (balancer.handed(), members.output());
+    let (mut handed, output) = (balancer.chosen_servers(), members.output());
     if has_changed || output.contains("transfers its lead") {
         handed.truncate(2);
     }
@@ -108,7 +108,7 @@ fn a_server_joins_through_a_balancer_whichever_member_it_meets() {
     // The address through which it joined is not needed any more.
     members.kill(4);
     members.start(4);
-    takes_a_lock(&members, 4, "a");
+    acquire_lock(&members, 4, "a");
 }
 
 #[test]
@@ -128,7 +128,7 @@ fn a_client_that_knows_only_a_balancer_keeps_its_lock_while_members_die() {
         let client = Client::connect(options.patience(PATIENCE)).expect("the options are good");
         let guard = client.lock("a").acquire().await.expect("it is free");
         for _ in 0..2 {
-            let met = balancer.handed().last().copied();
+            let met = balancer.chosen_servers().last().copied();
             let met = (1..=3).find(|member| Some(members.client(*member)) == met);
             let met = met.expect("it has a connection to a member");
             members.kill(met);
@@ -139,7 +139,11 @@ fn a_client_that_knows_only_a_balancer_keeps_its_lock_while_members_die() {
             members.start(met);
             members.leader(PATIENCE);
         }
-        assert!(balancer.handed().len() >= 3, "{:?}", balancer.handed());
+        assert!(
+            balancer.chosen_servers().len() >= 3,
+            "{:?}",
+            balancer.chosen_servers()
+        );
         guard.release().await.expect("it is held");
     })
     .expect("the runtime starts");

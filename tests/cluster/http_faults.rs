@@ -1,9 +1,9 @@
 //! HTTP clients, while servers are killed, stopped and cut off at random.
 
-use crate::clients::{AcquireOutcome, Claim, HttpClient, Servers, is_passing};
-use crate::faults::{progress, say};
+use crate::clients::{AcquireOutcome, Claim, HttpClient, Servers, is_transient};
+use crate::faults::{log_step, wait_for_progress};
 use crate::http_oracle::Event;
-use crate::kill::{same_digests, seed, servers};
+use crate::kill::{assert_same_digests, seed, servers};
 use crate::workload::{self, Load};
 use rustix::process::Signal;
 use std::net::SocketAddr;
@@ -16,7 +16,7 @@ use tenure_core::base::rng::Rng;
 use tenure_core::protocol::command::{Lifetime, Mode};
 use tenure_tests::http::Http;
 use tenure_tests::members::{Members, PATIENCE};
-use tenure_tests::network::in_own_network;
+use tenure_tests::network::in_network_namespace;
 
 const CLIENTS: u64 = 60;
 /// When the last fault begins. For a longer search set `TENURE_FAULTS_S=600`.
@@ -31,7 +31,7 @@ const LONG: Duration = Duration::from_secs(11);
 #[test]
 fn what_plain_http_clients_are_told_is_true_whatever_fails() {
     let name = "http_faults::what_plain_http_clients_are_told_is_true_whatever_fails";
-    in_own_network(name, || {
+    in_network_namespace(name, || {
         let seed = seed();
         eprintln!(
             "again with: TENURE_SEED={seed} cargo test -p tenure-cli --all-features --test cluster http_faults"
@@ -47,21 +47,21 @@ fn what_plain_http_clients_are_told_is_true_whatever_fails() {
         let (load, clients) = workload::begin(servers, seed, CLIENTS);
 
         let mut nemesis = Nemesis::new(&mut members, &load);
-        nemesis.forsake();
+        nemesis.isolate_follower();
         let given = std::env::var("TENURE_FAULTS_S").ok();
         let seconds = given.map_or(FAULTS_S, |text| text.parse().expect("it is a number"));
         while load.begin.elapsed() < Duration::from_secs(seconds) {
-            nemesis.draw();
+            nemesis.inject_random_fault();
         }
         load.end(clients);
-        same_digests(&members, &[1, 2, 3]);
+        assert_same_digests(&members, &[1, 2, 3]);
 
         end.store(load.told.newest(), Ordering::SeqCst);
         let events = events.join().expect("a server reports the events");
-        let wrong = load.told.verdict(&events);
+        let wrong = load.told.violations(&events);
         let (text, said) = (wrong.join("\n"), members.output());
         assert!(wrong.is_empty(), "seed {seed}:\n{text}\n{said}");
-        load.verdict(&members);
+        load.assert_no_violations(&members);
         for what in [
             "granted", "released", "refused", "retried", "renewed", "over", "given up",
         ] {
@@ -103,10 +103,10 @@ fn next_page(address: SocketAddr, since: &str) -> Option<(Vec<Event>, String)> {
     let patience = Duration::from_secs(2);
     let target = format!("/v1/events?prefix=k/&limit=1000&wait=500ms&since={since}");
     let mut http = Http::connect(address, patience).ok()?;
-    let page = http.ask("GET", &target, &[], patience).ok()?;
+    let page = http.request("GET", &target, &[], patience).ok()?;
     let page = (page.status == 200).then(|| page.json())?;
     let events = page["events"].as_array()?.iter().map(|row| {
-        let event = Event::of(row);
+        let event = Event::from_json(row);
         event.unwrap_or_else(|| panic!("no event: {row}"))
     });
     let since = page["since"].as_str()?.to_owned();
@@ -133,7 +133,7 @@ enum Fault {
 }
 
 /// A client that uses a single server, and takes locks until that refuses.
-fn ask_alone(
+fn spawn_pinned_client(
     load: &Arc<Load>,
     server: SocketAddr,
     number: u64,
@@ -158,10 +158,14 @@ fn ask_alone(
             match seat.acquire(&claim, false).0 {
                 AcquireOutcome::Granted(_) if !is_over.load(Ordering::SeqCst) => {}
                 AcquireOutcome::Granted(_) => return,
-                AcquireOutcome::Refused(code) if is_passing(code) => {
+                AcquireOutcome::Refused(code) if is_transient(code) => {
                     return load.oracle.count("given up");
                 }
-                ended => return load.oracle.wrong(format!("at a lone server: {ended:?}")),
+                ended => {
+                    return load
+                        .oracle
+                        .add_violation(format!("at a lone server: {ended:?}"));
+                }
             }
         }
     })
@@ -180,7 +184,7 @@ impl<'a> Nemesis<'a> {
     }
 
     /// Causes a fault that the seed chooses, and ends it after a random time.
-    fn draw(&mut self) {
+    fn inject_random_fault(&mut self) {
         let faults = [
             Fault::Kill,
             Fault::KillAll,
@@ -192,42 +196,43 @@ impl<'a> Nemesis<'a> {
         ];
         let drawn = usize::try_from(self.rng.below(faults.len() as u64)).expect("it is small");
         let lasts = Duration::from_millis(50 + self.rng.below(2_000));
-        self.once(faults[drawn], lasts);
+        self.inject_fault(faults[drawn], lasts);
     }
 
     /// Cuts a follower off from all incoming messages until it has to refuse its clients. The
     /// leader still gets its messages, so earlier forwarded commands are executed.
-    fn forsake(&mut self) {
+    fn isolate_follower(&mut self) {
         let met = 1 + self.members.leader(PATIENCE) % 3;
-        say(self.load, &format!("{met} hears no server"));
+        log_step(self.load, &format!("{met} hears no server"));
         let is_over = Arc::new(AtomicBool::new(false));
-        let lone = |number| ask_alone(self.load, self.members.http(met), number, &is_over);
+        let lone =
+            |number| spawn_pinned_client(self.load, self.members.http(met), number, &is_over);
         let mut asking: Vec<_> = (0..4).map(lone).collect();
-        progress(self.load, "before one is forsaken");
-        self.members.network().deafen(met);
+        wait_for_progress(self.load, "before one is forsaken");
+        self.members.network().drop_inbound(met);
         // The duration of the fault.
         thread::sleep(KNOWS_LATE);
         asking.extend((4..8).map(lone));
         thread::sleep(LONG);
-        self.members.network().join(met);
+        self.members.network().reconnect(met);
         is_over.store(true, Ordering::SeqCst);
         for one in asking {
             one.join().expect("it does not panic");
         }
-        progress(self.load, "after one was forsaken");
+        wait_for_progress(self.load, "after one was forsaken");
     }
 
     /// Causes a fault, in half of the cases at the leader.
-    fn once(&mut self, fault: Fault, lasts: Duration) {
+    fn inject_fault(&mut self, fault: Fault, lasts: Duration) {
         let leader = self.members.leader(PATIENCE);
         let others = usize::try_from(self.rng.below(4)).expect("it is small");
         let met = 1 + (leader - 1 + others.saturating_sub(1)) % 3;
-        say(self.load, &format!("{fault:?} of {met}, {lasts:.1?}"));
+        log_step(self.load, &format!("{fault:?} of {met}, {lasts:.1?}"));
         self.begin(fault, met);
         // The duration of the fault.
         thread::sleep(lasts);
         self.end(fault, met);
-        progress(self.load, &format!("after {fault:?} of {met}"));
+        wait_for_progress(self.load, &format!("after {fault:?} of {met}"));
     }
 
     fn begin(&mut self, fault: Fault, met: usize) {
@@ -236,12 +241,12 @@ impl<'a> Nemesis<'a> {
             Fault::KillAll => (1..=3).for_each(|member| self.members.kill(member)),
             Fault::End => {
                 self.members.signal(met, Signal::TERM);
-                self.members.ended(met);
+                self.members.wait_for_exit(met);
             }
             Fault::Stop => self.members.signal(met, Signal::STOP),
             Fault::Cut => self.members.network().cut(met),
-            Fault::Part => self.members.network().part(met),
-            Fault::Deafen => self.members.network().deafen(met),
+            Fault::Part => self.members.network().isolate(met),
+            Fault::Deafen => self.members.network().drop_inbound(met),
         }
     }
 
@@ -251,7 +256,7 @@ impl<'a> Nemesis<'a> {
             Fault::KillAll => self.members.start_all(),
             Fault::Stop => self.members.signal(met, Signal::CONT),
             Fault::Cut => self.members.network().heal(met),
-            Fault::Part | Fault::Deafen => self.members.network().join(met),
+            Fault::Part | Fault::Deafen => self.members.network().reconnect(met),
         }
     }
 }

@@ -72,7 +72,7 @@ pub(crate) struct Event {
 }
 
 impl Event {
-    pub(crate) fn of(row: &serde_json::Value) -> Option<Self> {
+    pub(crate) fn from_json(row: &serde_json::Value) -> Option<Self> {
         let text = |name: &str| row[name].as_str().map(str::to_owned);
         let (slot, _) = row["at"].as_str()?.split_once('.')?;
         Some(Self {
@@ -105,7 +105,7 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 
 impl HttpOracle {
     /// Records a try of the claim `key`.
-    pub(crate) fn tried(&self, key: &str, answer: Option<&Response>) {
+    pub(crate) fn record_attempt(&self, key: &str, answer: Option<&Response>) {
         let mut claims = lock(&self.claims);
         let fate = claims.entry(key.to_owned()).or_default();
         let now = fate.after(answer);
@@ -118,12 +118,12 @@ impl HttpOracle {
     }
 
     /// The answers that can't be true whatever the log contains.
-    pub(crate) fn lies(&self) -> Vec<String> {
+    pub(crate) fn contradictions(&self) -> Vec<String> {
         lock(&self.lies).clone()
     }
 
     /// What is known about the claim `key`.
-    pub(crate) fn fate(&self, key: &str) -> KnownOutcome {
+    pub(crate) fn outcome(&self, key: &str) -> KnownOutcome {
         lock(&self.claims).get(key).copied().unwrap_or_default()
     }
 
@@ -132,13 +132,18 @@ impl HttpOracle {
         self.newest.load(Ordering::SeqCst)
     }
 
-    pub(crate) fn heard_at(&self, slot: u64) {
+    pub(crate) fn record_slot(&self, slot: u64) {
         self.newest.fetch_max(slot, Ordering::SeqCst);
     }
 
     /// Records the state of a lock. `newest` was read before the request, so the answer must
     /// include everything up to there.
-    pub(crate) fn read(&self, key: &str, answer: &Response, newest: u64) -> Result<(), String> {
+    pub(crate) fn record_read(
+        &self,
+        key: &str,
+        answer: &Response,
+        newest: u64,
+    ) -> Result<(), String> {
         let (body, slot) = (answer.json(), slot(answer));
         let holders = body["holders"].as_array();
         let (Some(slot), Some(holders)) = (slot, holders) else {
@@ -157,7 +162,7 @@ impl HttpOracle {
     }
 
     /// The wrong answers, given that these events are complete and in order.
-    pub(crate) fn verdict(&self, events: &[Event]) -> Vec<String> {
+    pub(crate) fn violations(&self, events: &[Event]) -> Vec<String> {
         let mut wrong = Vec::new();
         let mut granted: BTreeMap<&str, usize> = BTreeMap::new();
         let mut locks = Locks::default();
@@ -166,14 +171,14 @@ impl HttpOracle {
         let mut reads = reads.iter().peekable();
         for event in events {
             while let Some(read) = reads.next_if(|read| read.slot < event.slot) {
-                wrong.extend(locks.is_as(read));
+                wrong.extend(locks.check_read(read));
             }
             wrong.extend(locks.apply(event));
             if event.what == "granted" {
                 *granted.entry(&event.holder).or_default() += 1;
             }
         }
-        wrong.extend(reads.filter_map(|read| locks.is_as(read)));
+        wrong.extend(reads.filter_map(|read| locks.check_read(read)));
         for (key, fate) in &*lock(&self.claims) {
             let times = granted.get(&**key).copied().unwrap_or_default();
             let is_true = match fate {
@@ -219,7 +224,7 @@ impl<'a> Locks<'a> {
         }
     }
 
-    fn is_as(&self, read: &Read) -> Option<String> {
+    fn check_read(&self, read: &Read) -> Option<String> {
         let held = self.held.get(&*read.lock);
         let held: Vec<u64> = held
             .into_iter()

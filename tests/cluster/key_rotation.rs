@@ -1,7 +1,7 @@
 //! The token key of three servers is replaced, while clients lock over the connections that they have
 //! from the beginning.
 
-use crate::tls::{Cluster, authority_of, said, text};
+use crate::tls::{Cluster, authority_of, output_text, text};
 use bytes::BytesMut;
 use serde_json::Value;
 use std::process::Command;
@@ -21,7 +21,7 @@ impl Cluster {
     /// Starts the last server, and waits until it logs this.
     fn start_last(&mut self, says: &str) {
         let last = self.serve(SERVERS);
-        last.line(PATIENCE, says, |line| line.contains(says).then_some(()));
+        last.wait_for_line(PATIENCE, says, |line| line.contains(says).then_some(()));
         self.servers.push(last);
     }
 
@@ -29,7 +29,7 @@ impl Cluster {
         self.servers.pop().expect("it was started").kill();
     }
 
-    /// Starts a command that holds a lock until [`Cluster::let_go`].
+    /// Starts a command that holds a lock until [`Cluster::release`].
     fn hold(&self, lock: &str, api_key: &str) -> Process {
         let go = self.path(lock);
         let made = Command::new("mkfifo").arg(&go).status();
@@ -37,36 +37,40 @@ impl Cluster {
         let script = format!("echo held; read line < {}; echo finished", go.display());
         let mut command = self.tenure(&["lock", lock, "--ttl", "5s", "--", "sh", "-c", &script]);
         let holder = Process::start(command.env("TENURE_API_KEY", api_key));
-        holder.line(PATIENCE, "the lock", |line| (line == "held").then_some(()));
+        holder.wait_for_line(PATIENCE, "the lock", |line| (line == "held").then_some(()));
         holder
     }
 
     /// Ends the command that holds a lock. It fails if it has lost the lock meanwhile.
-    fn let_go(&self, lock: &str, mut holder: Process) {
+    fn release(&self, lock: &str, mut holder: Process) {
         std::fs::write(self.path(lock), "go\n").expect("it reads");
-        let status = holder.end(PATIENCE);
+        let status = holder.wait_for_exit(PATIENCE);
         let said = holder.output();
         assert!(status.success() && said.contains("finished"), "{said}");
     }
 
     /// Takes a step twice, as soon as the servers are ready, and waits until all servers log it.
     fn step(&self, words: &[&str], logged: &str) {
-        let lines: Vec<usize> = self.servers.iter().map(Process::lines).collect();
+        let lines: Vec<usize> = self.servers.iter().map(Process::line_count).collect();
         let key = self.key();
         let words: Vec<&str> = ["token-key", &key].iter().chain(words).copied().collect();
-        wait_until(&words.join(" "), || self.operate(&words).status.success());
-        let repeated = self.operate(&words);
-        assert!(repeated.status.success(), "{}", said(&repeated));
+        wait_until(&words.join(" "), || {
+            self.run_as_operator(&words).status.success()
+        });
+        let repeated = self.run_as_operator(&words);
+        assert!(repeated.status.success(), "{}", output_text(&repeated));
         for (server, skip) in self.servers.iter().zip(lines) {
             let is_it = |line: &str| line.contains(logged).then_some(());
-            server.line_after(skip, PATIENCE, logged, is_it);
+            server.wait_for_line_after(skip, PATIENCE, logged, is_it);
         }
     }
 
     /// Waits until the old key cannot be dropped for this reason.
-    fn keeps_the_old_key(&self, why: &str) {
+    fn expect_drop_refused(&self, why: &str) {
         let words = ["token-key", "--drop", &self.key()];
-        wait_until(why, || said(&self.operate(&words)).contains(why));
+        wait_until(why, || {
+            output_text(&self.run_as_operator(&words)).contains(why)
+        });
     }
 }
 
@@ -105,7 +109,7 @@ impl Load {
     }
 
     /// Waits until each client has taken and released a lock after this call.
-    fn goes_on(&self) {
+    fn wait_for_progress(&self) {
         for work in &self.work {
             let before = work.locks.load(Ordering::Relaxed);
             let has_worked = || work.locks.load(Ordering::Relaxed) > before + 1;
@@ -118,7 +122,7 @@ impl Load {
         for work in &self.work {
             api_key.clone_into(&mut work.api_key.lock().unwrap_or_else(PoisonError::into_inner));
         }
-        self.goes_on();
+        self.wait_for_progress();
     }
 
     fn end(self) {
@@ -142,17 +146,17 @@ async fn run(port: u16, work: &Work) {
     let mut stream = connected.expect("it listens");
     let path = format!("/v1/locks/load/{port}");
     while !work.ends.load(Ordering::Relaxed) {
-        let held = ask(&mut stream, &format!("POST {path}"), &api_key(), "").await;
+        let held = retry_request(&mut stream, &format!("POST {path}"), &api_key(), "").await;
         let token = held["token"].as_str().expect("a grant has a token");
         let token = format!("Lock-Token: {token}\r\n");
-        ask(&mut stream, &format!("DELETE {path}"), &api_key(), &token).await;
+        retry_request(&mut stream, &format!("DELETE {path}"), &api_key(), &token).await;
         work.locks.fetch_add(1, Ordering::Relaxed);
     }
 }
 
 /// Sends a request with a further header, until it succeeds. When the key is dropped, the servers
 /// connect to each other anew. So a request may find no quorum for a moment, and is repeated.
-async fn ask(stream: &mut Stream, what: &str, api_key: &str, header: &str) -> Value {
+async fn retry_request(stream: &mut Stream, what: &str, api_key: &str, header: &str) -> Value {
     loop {
         let answer = answer_to(stream, what, api_key, header).await;
         let (head, body) = answer.split_once("\r\n\r\n").expect("it has a body");
@@ -185,31 +189,31 @@ fn a_rotation_under_load_ends_no_connection_and_no_lock() {
     let leaked = cluster.path("leaked");
     std::fs::create_dir(&leaked).expect("there is room");
     std::fs::copy(cluster.key(), leaked.join("token.key")).expect("there is room");
-    let uses_the_leaked_key = || cluster.operate_by(&leaked, &["user", "ls"]);
+    let uses_the_leaked_key = || cluster.run_with_key_in(&leaked, &["user", "ls"]);
 
     let old = cluster.api_key(&["user", "add", "ann", "--allow", "lock *"]);
     let holder = cluster.hold("first", &old);
     let load = Load::start(&cluster, &old);
-    load.goes_on();
+    load.wait_for_progress();
     cluster.step(&["--add"], TWO_KEYS);
-    load.goes_on();
+    load.wait_for_progress();
     cluster.step(&["--swap"], TWO_KEYS);
-    load.goes_on();
+    load.wait_for_progress();
     let output = uses_the_leaked_key();
-    assert!(output.status.success(), "{}", said(&output));
+    assert!(output.status.success(), "{}", output_text(&output));
 
-    cluster.keeps_the_old_key("has locks and sessions from before the new key");
-    cluster.let_go("first", holder);
-    cluster.keeps_the_old_key("these users need new API keys: ann");
+    cluster.expect_drop_refused("has locks and sessions from before the new key");
+    cluster.release("first", holder);
+    cluster.expect_drop_refused("these users need new API keys: ann");
     let new = cluster.api_key(&["user", "key", "ann"]);
     load.use_key(&new);
     let holder = cluster.hold("second", &new);
     cluster.step(&["--drop"], ONE_KEY);
-    load.goes_on();
-    cluster.let_go("second", holder);
+    load.wait_for_progress();
+    cluster.release("second", holder);
     load.end();
     let output = uses_the_leaked_key();
-    assert!(!output.status.success(), "{}", said(&output));
+    assert!(!output.status.success(), "{}", output_text(&output));
 }
 
 #[test]
@@ -226,7 +230,7 @@ fn a_server_that_missed_a_rotation_says_what_to_do() {
     let newest = std::fs::read(&key).expect("it is there");
     std::fs::write(&key, &missed).expect("there is room");
     let mut last = cluster.serve(SERVERS);
-    assert_eq!(last.end(PATIENCE).code(), Some(78));
+    assert_eq!(last.wait_for_exit(PATIENCE).code(), Some(78));
     let said = last.output();
     assert!(
         said.contains("copy their newest file to this server"),

@@ -28,17 +28,17 @@ fn no_promise_is_broken_by_killing_and_stopping_servers() {
     let mut kept = DurableLocks::prepare(&servers, seed);
     let (load, clients) = workload::begin(servers, seed, CLIENTS);
 
-    faults::in_turn(&mut members, &load);
+    faults::fail_in_turn(&mut members, &load);
     for _ in 0..2 {
-        faults::all_at_once(&mut members, &load);
+        faults::restart_all(&mut members, &load);
         kept.check();
     }
     load.end(clients);
     kept.check();
     kept.finish();
-    same_digests(&members, &[1, 2, 3]);
+    assert_same_digests(&members, &[1, 2, 3]);
 
-    load.verdict(&members);
+    load.assert_no_violations(&members);
     for what in [
         "granted",
         "released",
@@ -64,7 +64,7 @@ pub(crate) fn servers(members: &Members, count: usize) -> Servers {
 
 /// Waits until these servers have applied the same entries, and compares the digests of their
 /// states.
-pub(crate) fn same_digests(members: &Members, which: &[usize]) {
+pub(crate) fn assert_same_digests(members: &Members, which: &[usize]) {
     let until = Instant::now() + PATIENCE;
     loop {
         let states: Vec<State> = which

@@ -18,22 +18,22 @@ use tenure_tests::process::Process;
 /// The end of the text of the refusal `late`.
 const LATE: &[u8] = b"repeat it with the log index";
 
-fn ask(server: SocketAddr, method: &str, target: &str, headers: &[(&str, &str)]) -> Response {
+fn request(server: SocketAddr, method: &str, target: &str, headers: &[(&str, &str)]) -> Response {
     let mut http = Http::connect(server, PATIENCE).expect("it listens");
-    let answer = http.ask(method, target, headers, PATIENCE * 3);
+    let answer = http.request(method, target, headers, PATIENCE * 3);
     answer.expect("it answers")
 }
 
 /// Waits until a request of this moment is too old, in agreed time.
-fn outlast_requests(server: SocketAddr) {
-    let held = ask(server, "POST", "/v1/locks/timer?ttl=10500ms&wait=1m", &[]);
+fn wait_past_request_age(server: SocketAddr) {
+    let held = request(server, "POST", "/v1/locks/timer?ttl=10500ms&wait=1m", &[]);
     assert_eq!(held.status, 200, "{held:?}");
-    let next = ask(server, "POST", "/v1/locks/timer?ttl=500ms&wait=1m", &[]);
+    let next = request(server, "POST", "/v1/locks/timer?ttl=500ms&wait=1m", &[]);
     assert_eq!(next.status, 200, "{next:?}");
 }
 
 fn items(server: SocketAddr) -> usize {
-    let page = ask(server, "GET", "/v1/queues/mails/items", &[]).json();
+    let page = request(server, "GET", "/v1/queues/mails/items", &[]).json();
     page["items"].as_array().expect("it is a list").len()
 }
 
@@ -54,7 +54,7 @@ fn copy_until(mut from: &TcpStream, mut to: Option<&TcpStream>, wanted: &[u8]) -
 
 /// Lets `tenure push` talk to a server through a proxy that holds its second attempt, which has a
 /// recent index. Returns the bytes of that attempt.
-fn held_push(server: SocketAddr) -> Vec<u8> {
+fn capture_push(server: SocketAddr) -> Vec<u8> {
     const PUSH: &[u8] = &opcodes::PUSH.to_be_bytes();
     let proxy = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).expect("a port is free");
     let address = proxy.local_addr().expect("it is bound").to_string();
@@ -79,7 +79,7 @@ fn requests_that_were_held_for_ten_seconds_take_no_effect() {
 
     // Plain requests wait in the kernel, on open connections and on new ones.
     let mut open = Http::connect(members.http(paused), PATIENCE).expect("it listens");
-    open.ask("GET", "/healthz", &[], PATIENCE)
+    open.request("GET", "/healthz", &[], PATIENCE)
         .expect("it answers");
     let mut native = Native::connect(members.client(paused), PATIENCE).expect("it listens");
     members.signal(paused, Signal::STOP);
@@ -87,12 +87,12 @@ fn requests_that_were_held_for_ten_seconds_take_no_effect() {
     let mut queued: Vec<Http> = new.map(|http| http.expect("the kernel accepts")).collect();
     queued.push(open);
     for http in &mut queued {
-        let sent = http.say("POST", "/v1/queues/mails/items?data=letter", &[], "");
+        let sent = http.send_request("POST", "/v1/queues/mails/items?data=letter", &[], "");
         sent.expect("the kernel takes it");
     }
     // This change begins with a query, which the server answers only after it has caught up.
     let mut config = Http::connect(members.http(paused), PATIENCE).expect("the kernel accepts");
-    let sent = config.say("PATCH", "/v1/config?members_min=2", &[], "");
+    let sent = config.send_request("PATCH", "/v1/config?members_min=2", &[], "");
     sent.expect("the kernel takes it");
     queued.push(config);
     let claim = acquire(
@@ -102,9 +102,9 @@ fn requests_that_were_held_for_ten_seconds_take_no_effect() {
         Duration::ZERO,
         "ann",
     );
-    let sent = native.say(RequestId::new(1), &RetryIdentity::None, &claim);
+    let sent = native.send_request(RequestId::new(1), &RetryIdentity::None, &claim);
     sent.expect("the kernel takes it");
-    outlast_requests(server);
+    wait_past_request_age(server);
     let others = [leader, paused % 3 + 1];
     for other in others {
         members.signal(other, Signal::STOP);
@@ -116,10 +116,12 @@ fn requests_that_were_held_for_ten_seconds_take_no_effect() {
         members.signal(other, Signal::CONT);
     }
     for http in &mut queued {
-        let answer = http.hear(Instant::now() + PATIENCE).expect("it answers");
+        let answer = http.receive(Instant::now() + PATIENCE).expect("it answers");
         assert_eq!(answer.json()["code"], "no-quorum", "{answer:?}");
     }
-    let answer = native.hear(Instant::now() + PATIENCE).expect("it answers");
+    let answer = native
+        .receive(Instant::now() + PATIENCE)
+        .expect("it answers");
     assert!(
         matches!(answer.message, ServerMessage::Rejected(_)),
         "{answer:?}"
@@ -132,18 +134,18 @@ fn requests_that_were_held_for_ten_seconds_take_no_effect() {
 /// No server can tell how long a proxy held a request, so the request says when it was sent.
 fn requests_that_a_proxy_held_are_refused(members: &Members, leader: usize) {
     let server = members.http(leader);
-    let held = held_push(members.client(leader));
+    let held = capture_push(members.client(leader));
     let path = "/v1/queues/mails/items?data=letter";
-    let refusal = ask(server, "POST", path, &[("Sent-After", "0")]);
+    let refusal = request(server, "POST", path, &[("Sent-After", "0")]);
     assert_eq!(refusal.json()["code"], "late", "{refusal:?}");
     let index = refusal.json()["sent_after"].to_string();
     assert_eq!(
-        ask(server, "POST", path, &[("Sent-After", &index)]).status,
+        request(server, "POST", path, &[("Sent-After", &index)]).status,
         200
     );
-    outlast_requests(server);
+    wait_past_request_age(server);
     assert_eq!(
-        ask(server, "POST", path, &[("Sent-After", &index)]).status,
+        request(server, "POST", path, &[("Sent-After", &index)]).status,
         412
     );
     let mut late = TcpStream::connect(members.client(leader)).expect("it listens");

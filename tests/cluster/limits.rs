@@ -1,6 +1,6 @@
 //! Claims for two overlapping limits in parallel, while servers are killed.
 
-use crate::kill::same_digests;
+use crate::kill::assert_same_digests;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tenure_client::{Client, Error, Group, Guard, HostTime, Key, Options, codes};
@@ -33,7 +33,7 @@ pub(crate) struct HeldInterval {
 
 impl HeldInterval {
     /// Holds a grant for a moment.
-    pub(crate) async fn of(guard: &Guard) -> Self {
+    pub(crate) async fn measure(guard: &Guard) -> Self {
         let from = lease_clock::now();
         clock::sleep(Duration::from_millis(2)).await;
         let until = lease_clock::now().min(guard.until().unwrap_or(HostTime::MAX));
@@ -60,7 +60,7 @@ pub(crate) fn client_of(members: &Members, first: usize) -> Client {
 }
 
 /// Waits until a count has reached its goal. Fails if it stands still for long.
-pub(crate) async fn progress(what: &str, goal: usize, count: impl AsyncFn() -> usize) {
+pub(crate) async fn wait_for_count(what: &str, goal: usize, count: impl AsyncFn() -> usize) {
     let (mut last, mut since) = (0, clock::now());
     while last < goal {
         clock::sleep(Duration::from_millis(20)).await;
@@ -74,7 +74,7 @@ pub(crate) async fn progress(what: &str, goal: usize, count: impl AsyncFn() -> u
 }
 
 /// Whether a claim failed only because servers were killed.
-pub(crate) fn is_of_outage(error: &Error) -> bool {
+pub(crate) fn is_outage_error(error: &Error) -> bool {
     error.is_no_service() || error.is(codes::OVER)
 }
 
@@ -92,7 +92,7 @@ fn no_limit_is_exceeded_and_no_permit_is_lost_while_servers_are_killed() {
         let most = HeldInterval::most_at_once(counted.map(|(_, held)| *held));
         assert_eq!(most, i64::from(max), "the most holders of {name}");
     }
-    same_digests(&members, &[1, 2, 3]);
+    assert_same_digests(&members, &[1, 2, 3]);
 }
 
 async fn run(members: &mut Members) -> Vec<(usize, HeldInterval)> {
@@ -120,7 +120,7 @@ async fn run(members: &mut Members) -> Vec<(usize, HeldInterval)> {
         });
     let tasks: Vec<_> = tasks.collect();
     for round in 1..=5 {
-        progress("the checks", total * round / 6, async || lock(&held).len()).await;
+        wait_for_count("the checks", total * round / 6, async || lock(&held).len()).await;
         let leader = members.leader(PATIENCE);
         let killed = match round {
             2 => vec![leader % 3 + 1],
@@ -130,11 +130,11 @@ async fn run(members: &mut Members) -> Vec<(usize, HeldInterval)> {
         killed.iter().for_each(|member| members.kill(*member));
         killed.iter().for_each(|member| members.start(*member));
     }
-    progress("the checks", total, async || lock(&held).len()).await;
+    wait_for_count("the checks", total, async || lock(&held).len()).await;
     for task in tasks {
         task.await.expect("it did not panic");
     }
-    all_permits_are_free(&operator).await;
+    assert_permits_free(&operator).await;
     lock(&held).clone()
 }
 
@@ -143,16 +143,16 @@ async fn hold(client: &Client, check: usize) -> HeldInterval {
         let request = client.limits(&pairs(check), 1).ttl(TTL).wait(TTL);
         match request.acquire().await {
             Ok(guard) => {
-                let held = HeldInterval::of(&guard).await;
+                let held = HeldInterval::measure(&guard).await;
                 guard.release().await.expect("a server answers");
                 return held;
             }
-            Err(error) => assert!(is_of_outage(&error), "check {check}: {error}"),
+            Err(error) => assert!(is_outage_error(&error), "check {check}: {error}"),
         }
     }
 }
 
-async fn all_permits_are_free(client: &Client) {
+async fn assert_permits_free(client: &Client) {
     let limits = client.explain_limits(pairs(0)).await.expect("it answers");
     let uses = limits.iter().map(|limit| (limit.used, limit.waiting));
     assert_eq!(Vec::from_iter(uses), [(0, 0); 2], "{limits:?}");

@@ -9,10 +9,10 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 use std::{env, fs};
 use tenure_tests::binary;
-use tenure_tests::network::in_own_network;
+use tenure_tests::network::in_network_namespace;
 use tenure_tests::process::Process;
 
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Succeeds once the workers of the examples have run. `grep` alone would exit with 2 before that.
 const BOTH_RESIZED: &str =
@@ -116,7 +116,7 @@ impl Shell {
     /// Repeats a command until it ends as the line after it shows, because servers may still be
     /// starting. Returns its standard output.
     fn run(&self, line: &str, next: &str) -> String {
-        let until = Instant::now() + PATIENCE;
+        let until = Instant::now() + TIMEOUT;
         loop {
             let output = self.command(line).output().expect("there is a shell");
             let [said, errors] =
@@ -145,7 +145,7 @@ impl Shell {
     }
 
     /// Runs the block that contains this text, and returns it.
-    fn follow(&mut self, with: &str) -> String {
+    fn run_block(&mut self, with: &str) -> String {
         let block = block(with);
         for (line, next) in commands(&block) {
             if line.starts_with("export ") {
@@ -157,14 +157,14 @@ impl Shell {
             } else if line.starts_with("tenure login ") {
                 self.run(&format!("echo tnr_5f0c…_20cd… | {line}"), next);
             } else {
-                self.follow_command(line, next);
+                self.run_example(line, next);
             }
         }
         block
     }
 
     /// Runs a command, and does with its output what the manual says.
-    fn follow_command(&mut self, line: &str, next: &str) {
+    fn run_example(&mut self, line: &str, next: &str) {
         if line.contains("--expect 4711") {
             let change = self.field("tenure config show -o json", "change");
             self.set("--expect 4711", &format!("--expect {change}"));
@@ -196,11 +196,11 @@ impl Shell {
 
 #[test]
 fn every_example_with_the_command_line_runs() {
-    in_own_network("manual::every_example_with_the_command_line_runs", || {
+    in_network_namespace("manual::every_example_with_the_command_line_runs", || {
         let addresses =
             "ip link set lo up && for n in 1 2 3; do ip addr add 10.0.0.$n/24 dev lo; done";
         Shell::new().run(addresses, "");
-        let mut ran = BTreeSet::from([Shell::new().follow("ci$ tenure login")]);
+        let mut ran = BTreeSet::from([Shell::new().run_block("ci$ tenure login")]);
         // `operating` is last, because its servers are children of a process and end after it.
         for story in [
             security,
@@ -227,7 +227,7 @@ fn every_example_with_the_command_line_runs() {
 /// without a file at another one.
 #[test]
 fn the_line_that_replace_prints_starts_the_successor() {
-    in_own_network(
+    in_network_namespace(
         "manual::the_line_that_replace_prints_starts_the_successor",
         || {
             let mut shell = Shell::new();
@@ -277,15 +277,15 @@ fn security(shell: &mut Shell) -> Vec<String> {
         "tenure\ntnr_5f0c",
         "acquire billing/7",
     ];
-    let mut ran = blocks.map(|with| shell.follow(with)).to_vec();
+    let mut ran = blocks.map(|with| shell.run_block(with)).to_vec();
     shell.exports.clear();
     shell.set("--max-locks 100", "--max-locks 100 --root data");
-    ran.extend(["$ tenure user allow ci", "allow 'dfs+*'"].map(|with| shell.follow(with)));
+    ran.extend(["$ tenure user allow ci", "allow 'dfs+*'"].map(|with| shell.run_block(with)));
     ran
 }
 
 fn loopback_keys(shell: &mut Shell) -> Vec<String> {
-    vec![shell.follow("--require-keys")]
+    vec![shell.run_block("--require-keys")]
 }
 
 fn rotation(shell: &mut Shell) -> Vec<String> {
@@ -297,16 +297,16 @@ fn rotation(shell: &mut Shell) -> Vec<String> {
         "tenure user key ci",
         "token-key --drop",
     ];
-    steps.map(|with| shell.follow(with)).into()
+    steps.map(|with| shell.run_block(with)).into()
 }
 
 /// The API key of a user works in the restored cluster, at a server that joined it.
 fn backup(shell: &mut Shell) -> Vec<String> {
     shell.serve("tenure serve --bootstrap --listen 10.0.0.1:7600 --data data");
     let key = shell.run("tenure user add ci --allow 'lock deploy/*' --root data", "");
-    let saved = shell.follow("one$ tenure snapshot status tenure.backup");
+    let saved = shell.run_block("one$ tenure snapshot status tenure.backup");
     shell.servers.clear();
-    let recovered = shell.follow("snapshot save survivor.backup");
+    let recovered = shell.run_block("snapshot save survivor.backup");
     shell.set("saved/token.key", "data/token.key");
     let install = block("--restore tenure.backup");
     let install = install
@@ -316,7 +316,7 @@ fn backup(shell: &mut Shell) -> Vec<String> {
         &format!("install{}", install.expect("it copies the key")),
         "",
     );
-    let restored = shell.follow("--restore tenure.backup");
+    let restored = shell.run_block("--restore tenure.backup");
     let key = key.trim();
     shell.run(
         &format!("TENURE_API_KEY={key} tenure acquire deploy/a --endpoints 10.0.0.3:7601"),
@@ -327,11 +327,11 @@ fn backup(shell: &mut Shell) -> Vec<String> {
 
 fn limits(shell: &mut Shell) -> Vec<String> {
     shell.serve("tenure serve --dev");
-    let first = shell.follow("limit override per-repo");
+    let first = shell.run_block("limit override per-repo");
     let explained = block("explain --limits repo");
     let printed = shell.run(commands(&explained)[0].0, "");
     assert!(explained.contains(&printed), "{printed}");
-    let others = ["explain --limits repo", "limit add mails"].map(|with| shell.follow(with));
+    let others = ["explain --limits repo", "limit add mails"].map(|with| shell.run_block(with));
     [&[first][..], &others].concat()
 }
 
@@ -347,7 +347,7 @@ fn queues(shell: &mut Shell) -> Vec<String> {
         "limit rm deploys",
         "show '{_queue=",
     ];
-    let ran = blocks.map(|with| shell.follow(with)).to_vec();
+    let ran = blocks.map(|with| shell.run_block(with)).to_vec();
     shell.run(BOTH_RESIZED, "");
     assert_eq!(shell.run("cat apply.sh.input", ""), "replicas=3");
     ran
@@ -372,7 +372,7 @@ fn growing(shell: &mut Shell) -> Vec<String> {
     for (name, text) in [("first.toml", first), ("second.toml", second)] {
         fs::write(shell.folder.path().join(name), text).expect("there is room");
     }
-    let ran = shell.follow("--config first.toml");
+    let ran = shell.run_block("--config first.toml");
     shell.run("tenure member ls | grep 127.0.0.1:7610", "");
     vec![ran]
 }
@@ -400,9 +400,9 @@ fn operating(shell: &mut Shell) -> Vec<String> {
         "$ tenure member drain 2",
         "$ tenure config show",
     ];
-    let mut ran = blocks.map(|with| shell.follow(with)).to_vec();
+    let mut ran = blocks.map(|with| shell.run_block(with)).to_vec();
     shell.serve("tenure serve --dev --servers 3 --data moved --port 7650");
-    ran.push(shell.follow("$ tenure member set 1"));
+    ran.push(shell.run_block("$ tenure member set 1"));
     ran
 }
 
@@ -412,12 +412,12 @@ fn syntax(shell: &mut Shell) -> Vec<String> {
         "acquire '{env=prod, shard=5}'",
         "--selector env=prod,shard!=7",
     ];
-    blocks.map(|with| shell.follow(with)).into()
+    blocks.map(|with| shell.run_block(with)).into()
 }
 
 fn readme(shell: &mut Shell) -> Vec<String> {
     shell.serve("tenure serve --dev");
-    let ran = ["limit add ci-jobs", "push photos"].map(|with| shell.follow(with));
+    let ran = ["limit add ci-jobs", "push photos"].map(|with| shell.run_block(with));
     shell.run(BOTH_RESIZED, "");
     ran.into()
 }

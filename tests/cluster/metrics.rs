@@ -14,10 +14,10 @@ const ALERTS: &str = include_str!("../../docs/prometheus/alerts.yml");
 
 /// The metrics of a server that has done some work.
 fn scrape() -> String {
-    let members = Members::found(1);
+    let members = Members::bootstrap(1);
     let mut http = Http::connect(members.http(1), PATIENCE).expect("it listens");
     let mut ask = |method, target, headers| {
-        let answer = http.ask(method, target, headers, PATIENCE);
+        let answer = http.request(method, target, headers, PATIENCE);
         answer.expect("it answers")
     };
     let lock = "/v1/locks/disk/7";
@@ -40,7 +40,7 @@ fn scrape() -> String {
 }
 
 /// The names of the metrics in `text`. The series of a histogram count as one.
-fn named(text: &str) -> BTreeSet<&str> {
+fn metric_names(text: &str) -> BTreeSet<&str> {
     let is_letter = |letter: char| letter.is_ascii_alphanumeric() || letter == '_';
     let words = text.split(|letter| !is_letter(letter));
     let ours = words.filter(|word| word.starts_with("tenure_"));
@@ -87,14 +87,14 @@ fn prometheus_accepts_the_metrics() {
 #[test]
 fn every_metric_has_its_row_and_no_rule_names_another() {
     let text = scrape();
-    let told = named(&text);
+    let told = metric_names(&text);
     let rows: BTreeSet<_> = PAGE
         .lines()
         .filter_map(|line| line.strip_prefix("| `"))
         .collect();
     let rows = rows
         .iter()
-        .flat_map(|row| named(row.split('`').next().unwrap_or_default()));
+        .flat_map(|row| metric_names(row.split('`').next().unwrap_or_default()));
     assert_eq!(told, rows.collect());
     let log = "tenure_disk_used_bytes{part=\"log\"} ";
     let log = text.lines().find_map(|line| line.strip_prefix(log));
@@ -108,7 +108,7 @@ fn every_metric_has_its_row_and_no_rule_names_another() {
         ("the rules", ALERTS),
         ("the dashboard", DASHBOARD),
     ] {
-        let unknown: Vec<_> = named(text).difference(&told).copied().collect();
+        let unknown: Vec<_> = metric_names(text).difference(&told).copied().collect();
         assert!(unknown.is_empty(), "{file}: no server tells {unknown:?}");
     }
 }
@@ -120,8 +120,9 @@ fn every_panel_shows_a_metric() {
     assert!(!panels.is_empty());
     for panel in panels {
         let targets = panel["targets"].as_array().expect("a panel asks something");
-        let asks =
-            |target: &serde_json::Value| target["expr"].as_str().map(|expr| named(expr).len());
+        let asks = |target: &serde_json::Value| {
+            target["expr"].as_str().map(|expr| metric_names(expr).len())
+        };
         assert!(
             !targets.is_empty() && targets.iter().all(|target| asks(target) > Some(0)),
             "{}",

@@ -37,7 +37,7 @@ fn operators_find_a_way_out_of_whatever_they_did() {
         let mut seed = seed();
         while began.elapsed() < time {
             eprintln!("TENURE_SEED={seed}");
-            let mut site = Deployment::found(seed);
+            let mut site = Deployment::bootstrap(seed);
             for _ in 0..ROUNDS {
                 for _ in 0..=site.rng.below(STEPS) {
                     site.step();
@@ -73,7 +73,7 @@ struct Deployment {
 
 impl Deployment {
     /// One server begins the cluster, and two join it.
-    fn found(seed: u64) -> Self {
+    fn bootstrap(seed: u64) -> Self {
         let members = Members::new(SERVERS);
         let mut site = Self {
             members,
@@ -82,14 +82,14 @@ impl Deployment {
             disks: Vec::new(),
             fence: Value::Null,
         };
-        let first = site.arrives("");
+        let first = site.provision("");
         let mut command = site.members.command(first);
-        site.members.start_by(first, command.arg("--bootstrap"));
-        site.fence = site.takes("kept?ttl=none")["fence"].clone();
+        site.members.start_with(first, command.arg("--bootstrap"));
+        site.fence = site.acquire("kept?ttl=none")["fence"].clone();
         for _ in 0..2 {
-            site.joins();
-            site.until("all vote", |site| {
-                let all = site.listed()?;
+            site.join_new_server();
+            site.poll_until("all vote", |site| {
+                let all = site.list_members()?;
                 let votes = |member: &Value| member["role"] == "voter" && member["next"].is_null();
                 (all.len() == site.servers.len() && all.iter().all(votes)).then_some(())
             });
@@ -98,7 +98,7 @@ impl Deployment {
     }
 
     /// Makes the disk and the configuration of a new server. `proof` contains its right to join.
-    fn arrives(&mut self, proof: &str) -> usize {
+    fn provision(&mut self, proof: &str) -> usize {
         self.servers.push(State::Runs);
         let server = self.servers.len();
         let disk = SmallDisk::mount(&self.members.data(server), DISK);
@@ -109,8 +109,10 @@ impl Deployment {
 
     /// Writes the addresses of a server, and of the other servers.
     fn write(&self, server: usize, proof: &str) {
-        let mut text = self.members.listening(server);
-        let others = self.those(|state| state != State::Removed).into_iter();
+        let mut text = self.members.listen_config(server);
+        let others = self
+            .servers_where(|state| state != State::Removed)
+            .into_iter();
         let others = others.filter(|other| *other != server);
         let others: Vec<String> = others
             .map(|other| self.members.http(other).to_string())
@@ -123,17 +125,17 @@ impl Deployment {
         fs::write(file, text).expect("the file can be written");
     }
 
-    fn those(&self, are: impl Fn(State) -> bool) -> Vec<usize> {
+    fn servers_where(&self, are: impl Fn(State) -> bool) -> Vec<usize> {
         let servers = (1..).zip(&self.servers);
         let those = servers.filter(|(_, state)| are(**state));
         those.map(|(server, _)| server).collect()
     }
 
     fn running(&self) -> Vec<usize> {
-        self.those(|state| state == State::Runs)
+        self.servers_where(|state| state == State::Runs)
     }
 
-    fn any(&mut self, of: &[usize]) -> Option<usize> {
+    fn pick(&mut self, of: &[usize]) -> Option<usize> {
         let count = u64::try_from(of.len()).expect("they are few");
         let drawn = usize::try_from(self.rng.below(count.max(1))).expect("it is small");
         of.get(drawn).copied()
@@ -142,17 +144,17 @@ impl Deployment {
     /// Performs a random action of an operator, or a random fault. It may be refused.
     fn step(&mut self) {
         let running = self.running();
-        let one = self.any(&running);
+        let one = self.pick(&running);
         let id = (1 + self.rng.below(self.servers.len() as u64)).to_string();
         match (self.rng.below(11), one) {
             (0, Some(one)) => self.kill(one),
             (1, _) => {
-                let off = self.those(|state| state == State::Off);
-                if let Some(one) = self.any(&off) {
+                let off = self.servers_where(|state| state == State::Off);
+                if let Some(one) = self.pick(&off) {
                     self.start(one);
                 }
             }
-            (2, _) => self.power_fails(),
+            (2, _) => self.cut_power(),
             (3, Some(one)) => {
                 let place = format!("peer={}", self.members.peer(one));
                 self.operate(&["set", &id], &[&place]);
@@ -161,10 +163,10 @@ impl Deployment {
             (5, _) => self.operate(&["promote", &id, "--quorum-only"], &[]),
             (6, _) => self.operate(&["demote", &id], &[]),
             (7, _) => self.operate(&["remove", &id], &[]),
-            (8, Some(_)) if self.has_place() => self.joins(),
+            (8, Some(_)) if self.can_add_server() => self.join_new_server(),
             (9, Some(one)) => {
                 self.kill(one);
-                self.members.moves(one);
+                self.members.change_addresses(one);
                 self.write(one, "");
                 self.start(one);
             }
@@ -173,21 +175,23 @@ impl Deployment {
         }
     }
 
-    fn has_place(&self) -> bool {
+    fn can_add_server(&self) -> bool {
         self.running().len() < RUNNING_MAX && self.servers.len() < SERVERS
     }
 
     fn operate(&self, verb: &[&str], words: &[&str]) {
         let words = [words, &["--patience", "1s"]].concat();
-        let output = self.members.operated(verb, &words);
+        let output = self.members.try_member_command(verb, &words);
         let said = [output.stdout, output.stderr].concat();
         let said = String::from_utf8_lossy(&said);
         eprintln!("  member {verb:?} {words:?}: {}", said.trim());
     }
 
     /// Invites and starts a new server. Whether it joins is checked later.
-    fn joins(&mut self) {
-        let invited = self.members.operated(&["invite"], &["--patience", "1s"]);
+    fn join_new_server(&mut self) {
+        let invited = self
+            .members
+            .try_member_command(&["invite"], &["--patience", "1s"]);
         if !invited.status.success() {
             return;
         }
@@ -195,7 +199,7 @@ impl Deployment {
         let file = self.members.token_file(newcomer);
         fs::write(&file, invited.stdout).expect("the file can be written");
         let proof = format!("token_file = {file:?}");
-        assert_eq!(self.arrives(&proof), newcomer);
+        assert_eq!(self.provision(&proof), newcomer);
         eprintln!("  server {newcomer} joins");
         self.members.start(newcomer);
     }
@@ -215,7 +219,7 @@ impl Deployment {
         }
     }
 
-    fn power_fails(&mut self) {
+    fn cut_power(&mut self) {
         let running = self.running();
         for server in &running {
             self.kill(*server);
@@ -230,10 +234,10 @@ impl Deployment {
     /// Whether a server ended by itself. This is allowed if it was removed, had no data yet, or has
     /// a full disk.
     fn has_ended(&mut self, server: usize) -> bool {
-        if !self.members.process(server).is_over() {
+        if !self.members.process(server).has_exited() {
             return false;
         }
-        let (code, output) = self.members.ended(server);
+        let (code, output) = self.members.wait_for_exit(server);
         let data = self.members.data(server);
         let may = !data.join("superblock").exists() || data.join("ballast").exists();
         assert!(code == Some(77) || may, "server {server} ended: {output}");
@@ -263,7 +267,7 @@ impl Deployment {
         for server in self.running() {
             self.kill(server);
         }
-        for server in self.those(|state| state == State::Off) {
+        for server in self.servers_where(|state| state == State::Off) {
             let data = self.members.data(server);
             drop(fs::remove_file(data.join("ballast")));
             if data.join("superblock").exists() {
@@ -274,12 +278,14 @@ impl Deployment {
                 self.servers[server - 1] = State::Removed;
             }
         }
-        let shown = self.takes("after?ttl=1s");
+        let shown = self.acquire("after?ttl=1s");
         assert!(shown["fence"].is_u64(), "{shown}");
-        let kept = self.until("the lock is seen", |site| site.ask("GET", "/v1/locks/kept"));
+        let kept = self.poll_until("the lock is seen", |site| {
+            site.request_any("GET", "/v1/locks/kept")
+        });
         assert_eq!(kept["holders"][0]["fence"], self.fence, "{kept}");
         self.set_addresses();
-        self.until("each server serves, or knows that it is removed", |site| {
+        self.poll_until("each server serves, or knows that it is removed", |site| {
             let mut running = site.running().into_iter();
             let is_done = running.all(|server| site.has_ended(server) || site.is_ready(server));
             is_done.then_some(())
@@ -289,9 +295,9 @@ impl Deployment {
     /// Reports the address of each server by `member set`.
     fn set_addresses(&mut self) {
         for server in self.running() {
-            let id = self.until("its number", |site| {
+            let id = self.poll_until("its number", |site| {
                 let ended = site.has_ended(server);
-                let status = site.ask_one(server, "GET", "/v1/server");
+                let status = site.request(server, "GET", "/v1/server");
                 let id = status.and_then(|status| status["id"].as_u64());
                 ended.then_some(None).or(id.map(Some))
             });
@@ -309,34 +315,34 @@ impl Deployment {
     }
 
     fn is_ready(&self, server: usize) -> bool {
-        self.ask_one(server, "GET", "/readyz").is_some()
+        self.request(server, "GET", "/readyz").is_some()
     }
 
-    fn listed(&self) -> Option<Vec<Value>> {
-        let listed = self.ask("GET", "/v1/members")?;
+    fn list_members(&self) -> Option<Vec<Value>> {
+        let listed = self.request_any("GET", "/v1/members")?;
         listed["members"].as_array().cloned()
     }
 
     /// Takes a lock at any server that grants it.
-    fn takes(&mut self, lock: &str) -> Value {
+    fn acquire(&mut self, lock: &str) -> Value {
         let path = format!("/v1/locks/{lock}");
-        self.until("a lock is granted", |site| site.ask("POST", &path))
+        self.poll_until("a lock is granted", |site| site.request_any("POST", &path))
     }
 
     /// The answer of the first server that serves the request.
-    fn ask(&self, method: &str, path: &str) -> Option<Value> {
+    fn request_any(&self, method: &str, path: &str) -> Option<Value> {
         let mut running = self.running().into_iter();
-        running.find_map(|server| self.ask_one(server, method, path))
+        running.find_map(|server| self.request(server, method, path))
     }
 
-    fn ask_one(&self, server: usize, method: &str, path: &str) -> Option<Value> {
+    fn request(&self, server: usize, method: &str, path: &str) -> Option<Value> {
         let patience = Duration::from_secs(2);
         let mut http = Http::connect(self.members.http(server), patience).ok()?;
-        let answer = http.ask(method, path, &[], patience).ok()?;
+        let answer = http.request(method, path, &[], patience).ok()?;
         (answer.status == 200).then(|| answer.json())
     }
 
-    fn until<T>(&mut self, what: &str, look: impl Fn(&mut Self) -> Option<T>) -> T {
+    fn poll_until<T>(&mut self, what: &str, look: impl Fn(&mut Self) -> Option<T>) -> T {
         let until = Instant::now() + RECOVERY.max(PATIENCE);
         loop {
             if let Some(found) = look(self) {

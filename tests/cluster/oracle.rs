@@ -86,7 +86,7 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 
 impl Oracle {
     /// Records a broken promise.
-    pub(crate) fn wrong(&self, what: String) {
+    pub(crate) fn add_violation(&self, what: String) {
         eprintln!("WRONG: {what}");
         lock(&self.wrong).push(what);
     }
@@ -122,7 +122,7 @@ impl Oracle {
     }
 
     /// Records a grant that has ended.
-    pub(crate) fn held(&self, key: &str, held: Held) {
+    pub(crate) fn record_hold(&self, key: &str, held: Held) {
         lock(&self.keys)
             .entry(key.to_owned())
             .or_default()
@@ -131,18 +131,18 @@ impl Oracle {
     }
 
     /// All broken promises, after the clients have finished.
-    pub(crate) fn verdict(&self) -> Vec<String> {
+    pub(crate) fn violations(&self) -> Vec<String> {
         let mut wrong = lock(&self.wrong).clone();
         for (name, key) in &mut *lock(&self.keys) {
             key.held.sort_by_key(|held| held.fence);
-            wrong.extend(judge(&key.held).map(|what| format!("{name}: {what}")));
+            wrong.extend(check_grants(&key.held).map(|what| format!("{name}: {what}")));
         }
         wrong
     }
 }
 
 /// The broken promises among these grants of one key, which are in the order of their fences.
-fn judge(held: &[Held]) -> impl Iterator<Item = String> + '_ {
+fn check_grants(held: &[Held]) -> impl Iterator<Item = String> + '_ {
     let excludes = |a: &Held, b: &Held| a.mode == Mode::Exclusive || b.mode == Mode::Exclusive;
     // The latest end of all earlier grants, and of the exclusive ones.
     let mut latest: Option<&Held> = None;
@@ -204,12 +204,12 @@ mod tests {
                 entered: Some(entered),
                 who: String::new(),
             };
-            self.oracle.held("key", held);
+            self.oracle.record_hold("key", held);
             self
         }
 
-        fn wrong(&self) -> String {
-            self.oracle.verdict().join("\n")
+        fn violations(&self) -> String {
+            self.oracle.violations().join("\n")
         }
     }
 
@@ -229,7 +229,7 @@ mod tests {
             .held(2, Mode::Shared, (10, 40), queued(2))
             .held(3, Mode::Shared, (20, 30), at(5))
             .held(9, Mode::Exclusive, (41, 50), queued(7));
-        assert_eq!(story.wrong(), "");
+        assert_eq!(story.violations(), "");
     }
 
     #[test]
@@ -237,16 +237,16 @@ mod tests {
         let two = Scenario::new()
             .held(1, Mode::Exclusive, (0, 10), at(1))
             .held(2, Mode::Exclusive, (9, 12), at(2));
-        assert!(two.wrong().contains("held by two"));
+        assert!(two.violations().contains("held by two"));
         let mixed = Scenario::new()
             .held(1, Mode::Shared, (0, 10), at(1))
             .held(2, Mode::Shared, (1, 2), at(2))
             .held(3, Mode::Exclusive, (9, 12), at(3));
-        assert!(mixed.wrong().contains("held by two"));
+        assert!(mixed.violations().contains("held by two"));
         let shared_last = Scenario::new()
             .held(1, Mode::Exclusive, (0, 10), at(1))
             .held(2, Mode::Shared, (9, 12), at(2));
-        assert!(shared_last.wrong().contains("held by two"));
+        assert!(shared_last.violations().contains("held by two"));
     }
 
     #[test]
@@ -254,11 +254,11 @@ mod tests {
         let falls = Scenario::new()
             .held(2, Mode::Exclusive, (0, 10), at(1))
             .held(1, Mode::Exclusive, (20, 30), at(2));
-        assert!(falls.wrong().contains("fences fell"));
+        assert!(falls.violations().contains("fences fell"));
         let repeats = Scenario::new()
             .held(1, Mode::Exclusive, (0, 10), at(1))
             .held(1, Mode::Exclusive, (20, 30), at(2));
-        assert!(repeats.wrong().contains("one fence"));
+        assert!(repeats.violations().contains("one fence"));
     }
 
     #[test]
@@ -266,11 +266,11 @@ mod tests {
         let tickets = Scenario::new()
             .held(1, Mode::Exclusive, (0, 10), queued(5))
             .held(2, Mode::Exclusive, (20, 30), queued(4));
-        assert!(tickets.wrong().contains("out of order"));
+        assert!(tickets.violations().contains("out of order"));
         let newcomer = Scenario::new()
             .held(1, Mode::Exclusive, (0, 10), at(5))
             .held(2, Mode::Exclusive, (20, 30), queued(4));
-        assert!(newcomer.wrong().contains("out of order"));
+        assert!(newcomer.violations().contains("out of order"));
     }
 
     #[test]

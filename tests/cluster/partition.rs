@@ -1,12 +1,12 @@
 //! A leader is cut off from the network while its connections seem to stay open.
 
-use crate::failover::{Probe, told, was_quick};
-use crate::kill::same_digests;
+use crate::failover::{Probe, assert_quick, print_durations};
+use crate::kill::assert_same_digests;
 use std::thread;
 use std::time::{Duration, Instant};
 use tenure_core::base::ids::NodeId;
 use tenure_tests::members::{Members, PATIENCE, State};
-use tenure_tests::network::in_own_network;
+use tenure_tests::network::in_network_namespace;
 
 /// How often the leader is cut off. For a measurement set `TENURE_CUTS=20`.
 const CUTS: u64 = 4;
@@ -17,13 +17,13 @@ const CUTS: u64 = 4;
 #[test]
 fn a_leader_that_is_cut_off_is_replaced_and_found_again() {
     let name = "partition::a_leader_that_is_cut_off_is_replaced_and_found_again";
-    in_own_network(name, || {
+    in_network_namespace(name, || {
         let given = std::env::var("TENURE_CUTS").ok();
         let cuts = given.map_or(CUTS, |text| text.parse().expect("TENURE_CUTS is a number"));
         let mut members = Members::in_network(3);
         for member in 1..=3 {
             let mut command = members.command(member);
-            members.start_by(member, command.env("TENURE_LOG", "info,tenure_tcp=debug"));
+            members.start_with(member, command.env("TENURE_LOG", "info,tenure_tcp=debug"));
         }
         let (mut grants, mut returns) = (Vec::new(), [Vec::new(), Vec::new()]);
         for cut in 1..=cuts {
@@ -34,10 +34,10 @@ fn a_leader_that_is_cut_off_is_replaced_and_found_again() {
             returns[usize::from(is_long)].push(back);
         }
         let [short, long] = returns;
-        was_quick("cut, to the next grant", grants);
-        told("healed at once, to following", short);
-        told("healed when its links were given up, to following", long);
-        same_digests(&members, &[1, 2, 3]);
+        assert_quick("cut, to the next grant", grants);
+        print_durations("healed at once, to following", short);
+        print_durations("healed when its links were given up, to following", long);
+        assert_same_digests(&members, &[1, 2, 3]);
     });
 }
 
@@ -45,16 +45,16 @@ fn a_leader_that_is_cut_off_is_replaced_and_found_again() {
 /// the old leader needed to return after its connection was restored.
 fn cut_and_heal(members: &mut Members, is_long: bool) -> (Duration, Duration) {
     let old = members.leader(PATIENCE);
-    same_digests(members, &[1, 2, 3]);
-    links_are_up(members, old);
+    assert_same_digests(members, &[1, 2, 3]);
+    wait_for_links_up(members, old);
     let mut probe = Probe::at(members, 1 + old % 3);
-    let said = [1, 2, 3].map(|member| members.process(member).lines());
+    let said = [1, 2, 3].map(|member| members.process(member).line_count());
     members.network().cut(old);
     let grant = probe.next_grant(members);
-    let leader = members.leader_but(old, PATIENCE);
+    let leader = members.leader_except(old, PATIENCE);
     assert_ne!(leader, old);
     if is_long {
-        links_are_given_up(members, old, said);
+        wait_for_links_down(members, old, said);
     }
     members.network().heal(old);
     let healed = Instant::now();
@@ -81,7 +81,7 @@ fn cut_and_heal(members: &mut Members, is_long: bool) -> (Duration, Duration) {
 
 /// Waits until a member is connected to each other one. After a cut the connections are restored
 /// one by one, and only an existing one can be given up.
-fn links_are_up(members: &mut Members, member: usize) {
+fn wait_for_links_up(members: &mut Members, member: usize) {
     let begun = Instant::now();
     let is_up = |said: &str, peer: usize| {
         // Both ends may connect at once. Then the second connection is aborted.
@@ -107,7 +107,7 @@ fn links_are_up(members: &mut Members, member: usize) {
 }
 
 /// Waits until both ends of each connection to a member have reported that the other is silent.
-fn links_are_given_up(members: &mut Members, cut: usize, said: [usize; 3]) {
+fn wait_for_links_down(members: &mut Members, cut: usize, said: [usize; 3]) {
     for (member, said) in (1..=3).zip(said) {
         let peers = (1..=3).filter(|peer| member != *peer && (member == cut || *peer == cut));
         for peer in peers {
@@ -117,7 +117,7 @@ fn links_are_given_up(members: &mut Members, cut: usize, said: [usize; 3]) {
                 silent.then_some(())
             };
             let process = members.process(member);
-            process.line_after(said, PATIENCE, "a link to be given up", is_gone);
+            process.wait_for_line_after(said, PATIENCE, "a link to be given up", is_gone);
         }
     }
 }

@@ -22,12 +22,12 @@ fn assert_is_page(message: &ServerMessage) {
 /// the second is done, which is twice as much as a server keeps for a connection.
 #[test]
 fn a_thousand_lists_wait_for_their_client_and_are_all_answered() {
-    let mut members = Members::found(1);
+    let mut members = Members::bootstrap(1);
     members.leader(PATIENCE);
     let connect = || Native::connect(members.client(1), PATIENCE).expect("it listens");
     let (mut slow, mut other) = (connect(), connect());
     let mut ask = |ask: &ClientRequest| {
-        let answered = other.ask(RequestId::default(), &RetryIdentity::None, ask, PATIENCE);
+        let answered = other.request(RequestId::default(), &RetryIdentity::None, ask, PATIENCE);
         answered.expect("it answers").message
     };
     for number in 0..LOCKS {
@@ -42,11 +42,12 @@ fn a_thousand_lists_wait_for_their_client_and_are_all_answered() {
         ..Listing::default()
     }));
     for id in (1..=1000).map(RequestId::new) {
-        slow.say(id, &RetryIdentity::None, &list).expect("it reads");
+        slow.send_request(id, &RetryIdentity::None, &list)
+            .expect("it reads");
     }
     (0..400).for_each(|_| assert_is_page(&ask(&list)));
     for _ in 0..1000 {
-        let heard = slow.hear(Instant::now() + PATIENCE);
+        let heard = slow.receive(Instant::now() + PATIENCE);
         assert_is_page(&heard.expect("it answers").message);
     }
 }

@@ -41,7 +41,7 @@ fn a_receipt_of_one_server_is_checked_by_the_keys_of_another() {
     let connect = |member| Http::connect(members.http(member), PATIENCE).expect("it listens");
     let mut http = connect(leader);
     let mut ask = |path: &str, headers: &[(&str, &str)]| {
-        let answer = http.ask("POST", path, headers, PATIENCE);
+        let answer = http.request("POST", path, headers, PATIENCE);
         answer.expect("it answers").json()
     };
     let granted = ask("/v1/locks/disk/7?holder=ann", &[]);
@@ -52,7 +52,7 @@ fn a_receipt_of_one_server_is_checked_by_the_keys_of_another() {
     );
     let receipt = verified["receipt"].as_str().expect("it holds").to_owned();
 
-    let other = connect(leader % 3 + 1).ask("GET", "/.well-known/jwks.json", &[], PATIENCE);
+    let other = connect(leader % 3 + 1).request("GET", "/.well-known/jwks.json", &[], PATIENCE);
     let keys = other.expect("it answers").body;
     let good = check(&receipt, &keys);
     let said = String::from_utf8_lossy(&good.stdout);
@@ -91,6 +91,6 @@ fn the_client_in_the_manual_works_with_the_lock_and_releases_it() {
     assert!(said.starts_with("deploying under fence "), "{said}{errors}");
 
     let mut http = Http::connect(members.http(leader), PATIENCE).expect("it listens");
-    let lock = http.ask("GET", "/v1/locks/deploy/prod", &[], PATIENCE);
+    let lock = http.request("GET", "/v1/locks/deploy/prod", &[], PATIENCE);
     assert_eq!(lock.expect("it answers").json()["state"], "free");
 }

@@ -5,12 +5,12 @@ use std::process::Output;
 use std::time::{Duration, Instant};
 use tenure_tests::binary;
 use tenure_tests::members::wait_until;
-use tenure_tests::network::{Network, in_own_network};
+use tenure_tests::network::{Network, in_network_namespace};
 use tenure_tests::process::Process;
 
 mod secrets;
 
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 /// The machine of the client.
 const CLIENT: usize = 4;
 
@@ -63,7 +63,7 @@ impl Hosts {
     }
 
     /// Adds a user, and gives its API key.
-    fn user(&self, name: &str, words: &[&str]) -> String {
+    fn add_user(&self, name: &str, words: &[&str]) -> String {
         let mut command = self.network.command(CLIENT, binary::tenure());
         command.args(["user", "add", name, "--root", &self.data(1)]);
         let added = command.args(words).output().expect("it runs");
@@ -73,7 +73,7 @@ impl Hosts {
     }
 
     /// Waits for a line in the log of any server that has all these parts.
-    fn logs(&self, parts: &[&str]) {
+    fn wait_for_log(&self, parts: &[&str]) {
         wait_until(&format!("a line with {parts:?}"), || {
             let mut logs = self.servers.iter().map(Process::output);
             let has_all = |line: &str| parts.iter().all(|part| line.contains(part));
@@ -82,8 +82,8 @@ impl Hosts {
     }
 
     /// Repeats a command until it succeeds with the expected output.
-    fn until(&self, host: usize, words: &str, wanted: impl Fn(&str) -> bool) -> String {
-        let until = Instant::now() + PATIENCE;
+    fn retry_until(&self, host: usize, words: &str, wanted: impl Fn(&str) -> bool) -> String {
+        let until = Instant::now() + TIMEOUT;
         loop {
             let output = self.tenure(host, words);
             let said = text(&output.stdout);
@@ -103,7 +103,7 @@ fn text(bytes: &[u8]) -> String {
 #[test]
 fn four_commands_make_a_secure_cluster_of_three_machines() {
     let name = "secure::four_commands_make_a_secure_cluster_of_three_machines";
-    in_own_network(name, || {
+    in_network_namespace(name, || {
         let mut hosts = Hosts {
             network: Network::remote(CLIENT),
             folder: tempfile::tempdir().expect("there is room"),
@@ -113,7 +113,7 @@ fn four_commands_make_a_secure_cluster_of_three_machines() {
             1,
             "tenure serve --bootstrap --listen HOST:7600 --data DIR --names locks.example",
         );
-        let next = hosts.servers[0].line(PATIENCE, "what comes next", |line| {
+        let next = hosts.servers[0].wait_for_line(TIMEOUT, "what comes next", |line| {
             let next = line.split_once("new cluster, TLS on. Next: tenure ")?.1;
             next.contains("member invite --count 2 --root ")
                 .then(|| next.to_owned())
@@ -128,7 +128,7 @@ fn four_commands_make_a_secure_cluster_of_three_machines() {
         assert_eq!(text(&done.stdout), "deployed\n", "{}", text(&done.stderr));
         let key = a_user_has_its_rights_and_no_more(&hosts);
         a_user_has_its_rights_over_http(&hosts, &key);
-        secrets::do_not_leak(&hosts, &joins, &key);
+        secrets::assert_no_leaks(&hosts, &joins, &key);
         an_api_key_that_ends_soon_is_announced(&hosts);
         anonymous_clients_learn_only_how_to_authenticate(&hosts);
         the_others_go_on_without_the_leader(&hosts);
@@ -154,7 +154,7 @@ fn two_servers_join(hosts: &mut Hosts, joins: &str) {
     );
     // The third column is the role. The next one says "becomes voter" of an invited server.
     let votes = |row: &&str| row.split_whitespace().nth(2) == Some("voter");
-    let list = hosts.until(1, "member ls", |list| {
+    let list = hosts.retry_until(1, "member ls", |list| {
         list.lines().filter(votes).count() == 3
     });
     let advertised = format!("{}:7602", Network::remote_address(3));
@@ -172,7 +172,7 @@ fn a_user_has_its_rights_over_http(hosts: &Hosts, key: &str) {
         let output = hosts.run(CLIENT, Path::new("curl"), &words);
         text(&output.stdout) + &text(&output.stderr)
     };
-    hosts.until(CLIENT, "acquire billing/hidden --ttl 1h", |_| true);
+    hosts.retry_until(CLIENT, "acquire billing/hidden --ttl 1h", |_| true);
     let stream = "-m 1 -H Accept:text/event-stream";
     for (words, path, has) in [
         ("-X POST", "/v1/locks/deploy%2Fweb?ttl=1h", "\"token\":"),
@@ -200,7 +200,7 @@ fn a_user_has_its_rights_over_http(hosts: &Hosts, key: &str) {
 /// key of the user that it adds.
 fn an_admin_logs_in_and_adds_ci(hosts: &Hosts) -> String {
     let folder = hosts.folder.path();
-    let key = hosts.user("ann", &["--allow", "admin"]);
+    let key = hosts.add_user("ann", &["--allow", "admin"]);
     std::fs::write(folder.join("key"), key + "\n").expect("there is room");
     let key = std::fs::File::open(folder.join("key")).expect("it is there");
     let as_ann = |program: &Path, words: &[&str]| {
@@ -270,21 +270,21 @@ fn a_user_has_its_rights_and_no_more(hosts: &Hosts) -> String {
         "lock=\"billing/7\"",
         "zone=\"default\"",
     ];
-    hosts.logs(&refused);
+    hosts.wait_for_log(&refused);
     // What an operator does with the token key is there, too, and so is every change of users.
-    hosts.logs(&[
+    hosts.wait_for_log(&[
         "audit",
         "user=\"root\"",
         &from,
         "verb=\"lock\"",
         "lock=\"deploy/prod\"",
     ]);
-    hosts.logs(&[
+    hosts.wait_for_log(&[
         "audit",
         "user=\"root\"",
         "users changed: ann has a new API key",
     ]);
-    hosts.logs(&[
+    hosts.wait_for_log(&[
         "audit",
         "user=\"ann\"",
         "users changed: ci has a new API key, and may lock deploy/* in default",
@@ -302,8 +302,8 @@ fn a_user_has_its_rights_and_no_more(hosts: &Hosts) -> String {
 }
 
 fn an_api_key_that_ends_soon_is_announced(hosts: &Hosts) {
-    hosts.user("brief", &["--ttl", "20d"]);
-    hosts.logs(&[
+    hosts.add_user("brief", &["--ttl", "20d"]);
+    hosts.wait_for_log(&[
         "an API key expires soon",
         "tenure user key 'brief'",
         "days=19",
@@ -352,12 +352,12 @@ fn the_others_go_on_without_the_leader(hosts: &Hosts) {
         let line = list.lines().find(|line| line.contains(" leads "))?;
         line.split_whitespace().next()?.parse().ok()
     };
-    let list = hosts.until(CLIENT, "member ls", |list| leads(list).is_some());
+    let list = hosts.retry_until(CLIENT, "member ls", |list| leads(list).is_some());
     let leader: usize = leads(&list).expect("it was found");
     hosts.network.cut(leader);
-    hosts.until(CLIENT, "acquire deploy/next", |_| true);
+    hosts.retry_until(CLIENT, "acquire deploy/next", |_| true);
     hosts.network.heal(leader);
-    hosts.until(CLIENT, "member ls", |list| {
+    hosts.retry_until(CLIENT, "member ls", |list| {
         leads(list).is_some() && !list.contains(" down ")
     });
 }

@@ -29,25 +29,25 @@ fn a_server_that_is_asked_to_stop_answers_first() {
         "",
     );
     native
-        .say(id, &RetryIdentity::Key(id), &claim)
+        .send_request(id, &RetryIdentity::Key(id), &claim)
         .expect("it is connected");
     native
-        .say(then, &RetryIdentity::None, &ClientRequest::Servers)
+        .send_request(then, &RetryIdentity::None, &ClientRequest::Servers)
         .expect("it is connected");
     let until = Instant::now() + PATIENCE;
-    let message = native.hear(until).expect("it answers");
+    let message = native.receive(until).expect("it answers");
     assert_eq!(
         message.id, then,
         "it took the claim before, and owes the answer"
     );
     members.signal(asked, Signal::TERM);
     members.signal(leader, Signal::CONT);
-    let heard = native.hear(until).expect("it answers before it goes");
+    let heard = native.receive(until).expect("it answers before it goes");
     let is_granted = |answer: &Answer| matches!(answer, Answer::Granted(_));
     assert!(
         matches!(&heard.message, ServerMessage::Decided { answer, .. } if is_granted(answer)),
         "{heard:?}"
     );
-    let status = members.process(asked).end(PATIENCE);
+    let status = members.process(asked).wait_for_exit(PATIENCE);
     assert!(status.success(), "{status}");
 }

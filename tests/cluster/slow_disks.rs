@@ -10,7 +10,7 @@ use tenure_tests::http::Http;
 use tenure_tests::members::{Members, PATIENCE, wait_until};
 
 /// How long a case may take. With syncs of a second an election takes 8 s, and a grant 2 s.
-const CASE_PATIENCE: Duration = Duration::from_secs(90);
+const CASE_TIMEOUT: Duration = Duration::from_secs(90);
 /// A leader counts as kept after this many grants in a row.
 const GRANTS_IN_A_ROW: usize = 4;
 /// The election itself, a transfer to a faster disk, and one for a machine that pauses.
@@ -38,7 +38,7 @@ fn start() -> (Members, [usize; 3]) {
     }
     members.leader(PATIENCE);
     for member in 1..=3 {
-        keeps_a_leader(&members, member, &format!("start/{member}"));
+        wait_for_stable_leader(&members, member, &format!("start/{member}"));
     }
     let leader = members.leader(PATIENCE);
     (members, [leader, leader % 3 + 1, (leader + 1) % 3 + 1])
@@ -58,7 +58,7 @@ fn start_member(members: &mut Members, member: usize) {
     command.env("LD_PRELOAD", library(members));
     command.env("SLOW_DISK", members.path().join(format!("{member}.ms")));
     command.env("HUNG_READS", hung_reads(members, member));
-    members.start_by(member, &mut command);
+    members.start_with(member, &mut command);
 }
 
 fn set_sync_ms(members: &Members, member: usize, ms: u64) {
@@ -76,12 +76,12 @@ fn ballots(members: &Members) -> BTreeSet<String> {
 }
 
 /// Claims locks at `member` until one leader has granted several in a row.
-fn keeps_a_leader(members: &Members, member: usize, name: &str) {
+fn wait_for_stable_leader(members: &Members, member: usize, name: &str) {
     let (began, mut in_a_row) = (Instant::now(), 0);
     let mut http = Http::connect(members.http(member), PATIENCE).expect("it listens");
     for number in 0.. {
         let before = ballots(members);
-        let answer = http.ask("POST", &format!("/v1/locks/{name}/{number}"), &[], PATIENCE);
+        let answer = http.request("POST", &format!("/v1/locks/{name}/{number}"), &[], PATIENCE);
         let is_granted = answer.expect("the server answers").status == 200;
         let goes_on = is_granted && ballots(members) == before;
         in_a_row = if goes_on { in_a_row + 1 } else { 0 };
@@ -89,7 +89,7 @@ fn keeps_a_leader(members: &Members, member: usize, name: &str) {
             return;
         }
         assert!(
-            began.elapsed() < CASE_PATIENCE,
+            began.elapsed() < CASE_TIMEOUT,
             "{name}: {}",
             members.output()
         );
@@ -111,13 +111,13 @@ fn run((ms, slow, fault): Case) {
     match fault {
         Fault::LeaderPauses => {
             members.signal(leader, Signal::STOP);
-            members.leader_but(leader, CASE_PATIENCE);
+            members.leader_except(leader, CASE_TIMEOUT);
             members.signal(leader, Signal::CONT);
         }
         Fault::LeaderDies => members.kill(leader),
         Fault::FollowerDies => members.kill(second),
     }
-    keeps_a_leader(&members, first, &name);
+    wait_for_stable_leader(&members, first, &name);
     let leaders = ballots(&members).difference(&before).count();
     println!("{name}: {leaders} new leaders, {:.1?}", began.elapsed());
     assert!(leaders <= LEADERS_MAX, "{name}: {}", members.output());
@@ -154,9 +154,9 @@ fn slow_disks_elect_a_leader_and_keep_it() {
 fn a_leader_transfer_waits_for_a_slow_election() {
     let (mut members, [leader, ..]) = start();
     (1..=3).for_each(|member| set_sync_ms(&members, member, 700));
-    keeps_a_leader(&members, leader, "slow");
-    let to = members.leader(CASE_PATIENCE) % 3 + 1;
-    let said = members.operate(&["transfer", &to.to_string()], &[]);
+    wait_for_stable_leader(&members, leader, "slow");
+    let to = members.leader(CASE_TIMEOUT) % 3 + 1;
+    let said = members.run_member_command(&["transfer", &to.to_string()], &[]);
     assert_eq!(said, format!("Server {to} leads.\n"));
 }
 
@@ -165,15 +165,15 @@ fn a_leader_transfer_waits_for_a_slow_election() {
 fn a_leader_whose_disk_hangs_steps_aside_and_still_answers() {
     let (mut members, [leader, first, _]) = start();
     set_sync_ms(&members, leader, 3_600_000);
-    keeps_a_leader(&members, first, "hung");
-    let successor = NodeId::new(members.leader_but(leader, PATIENCE) as u64);
+    wait_for_stable_leader(&members, first, "hung");
+    let successor = NodeId::new(members.leader_except(leader, PATIENCE) as u64);
     wait_until("it names its successor", || {
         let state = members.state(leader, PATIENCE).expect("it answers");
         state.leader == Some(successor)
     });
     set_sync_ms(&members, leader, 0);
     members.kill(first);
-    keeps_a_leader(&members, leader, "recovered");
+    wait_for_stable_leader(&members, leader, "recovered");
 }
 
 #[test]
@@ -182,13 +182,13 @@ fn a_leader_whose_read_of_old_entries_hangs_steps_aside() {
     members.kill(behind);
     // After a restart only the last 256 entries or fewer are in memory.
     for number in 0..300 / GRANTS_IN_A_ROW {
-        keeps_a_leader(&members, one, &format!("missed/{number}"));
+        wait_for_stable_leader(&members, one, &format!("missed/{number}"));
     }
     for member in [one, other] {
         members.kill(member);
         start_member(&mut members, member);
         wait_until("it listens", || members.state(member, PATIENCE).is_some());
-        keeps_a_leader(&members, member, &format!("again/{member}"));
+        wait_for_stable_leader(&members, member, &format!("again/{member}"));
     }
     let leader = members.leader(PATIENCE);
     let missed = members.state(leader, PATIENCE).expect("it answers").applied;
@@ -202,7 +202,7 @@ fn a_leader_whose_read_of_old_entries_hangs_steps_aside() {
         fs::metadata(&files[0]).expect("it exists").len() > 0
     });
     fs::remove_file(&files[1]).expect("it exists");
-    members.leader_but(leader, PATIENCE);
+    members.leader_except(leader, PATIENCE);
     wait_until("the follower catches up", || {
         let state = members.state(behind, PATIENCE);
         state.is_some_and(|state| state.applied >= missed)

@@ -14,7 +14,7 @@ fn one_server_tells_how_all_are_without_a_majority() {
     members.leader(PATIENCE);
     // On a busy machine a server may be late at first.
     wait_until("all say how they are", || {
-        let mut servers = told_by_first(&members).into_iter();
+        let mut servers = server_statuses(&members).into_iter();
         servers.all(|server| {
             let free = server["status"]["disk"]["free_bytes"].as_u64();
             server["status"]["id"] == server["id"] && free > Some(0)
@@ -23,7 +23,7 @@ fn one_server_tells_how_all_are_without_a_majority() {
 
     members.signal(2, Signal::STOP);
     members.kill(3);
-    let servers = told_by_first(&members);
+    let servers = server_statuses(&members);
 
     assert_eq!(servers[0]["status"]["id"], 1);
     assert_eq!(servers[1]["error"], "no answer within 1 s");
@@ -32,9 +32,9 @@ fn one_server_tells_how_all_are_without_a_majority() {
     members.signal(2, Signal::CONT);
 }
 
-fn told_by_first(members: &Members) -> Vec<Value> {
+fn server_statuses(members: &Members) -> Vec<Value> {
     let mut http = Http::connect(members.http(1), PATIENCE).expect("it listens");
-    let answer = http.ask("GET", "/v1/servers", &[], PATIENCE);
+    let answer = http.request("GET", "/v1/servers", &[], PATIENCE);
     let mut body = answer.expect("it answers").json();
     serde_json::from_value(body["servers"].take()).expect("it is a list")
 }

@@ -8,7 +8,7 @@ use std::time::Duration;
 use tenure_tests::binary::{can_run_program, tenure, tests};
 use tenure_tests::process::Process;
 
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 #[test]
 fn python_takes_and_releases_a_lock() {
@@ -69,7 +69,7 @@ fn with_secure_server(body: impl FnOnce(&str, &str, &Path)) {
     let mut serve = Command::new(tenure());
     let words = ["serve", "--dev", "--tls", "--port", &port, "--data", &data];
     let server = Process::start(serve.args(words));
-    server.line(PATIENCE, "its addresses", |line| {
+    server.wait_for_line(TIMEOUT, "its addresses", |line| {
         line.contains("https").then_some(())
     });
     let allows = ["--allow", "lock deploy/*", "--root", &data];

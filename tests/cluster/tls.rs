@@ -26,14 +26,14 @@ impl Cluster {
             count,
             servers: Vec::new(),
         };
-        cluster.done(&["token-key", &cluster.key()]);
+        cluster.run_ok(&["token-key", &cluster.key()]);
         cluster.servers = (1..=count).map(|member| cluster.serve(member)).collect();
         let knows_a_leader = |line: &str| {
             let is_it = line.contains("this server leads") || line.contains("this server follows");
             is_it.then_some(())
         };
         for server in &cluster.servers {
-            server.line(PATIENCE, "a leader", knows_a_leader);
+            server.wait_for_line(PATIENCE, "a leader", knows_a_leader);
         }
         cluster
     }
@@ -77,25 +77,29 @@ impl Cluster {
     }
 
     /// Runs a command without credentials, which must succeed.
-    pub(crate) fn done(&self, words: &[&str]) {
+    pub(crate) fn run_ok(&self, words: &[&str]) {
         let output = self.tenure(words).output().expect("it runs");
-        assert!(output.status.success(), "{words:?}: {}", said(&output));
+        assert!(
+            output.status.success(),
+            "{words:?}: {}",
+            output_text(&output)
+        );
     }
 
     /// Runs a command as an operator with the token key in this folder.
-    pub(crate) fn operate_by(&self, root: &Path, words: &[&str]) -> Output {
+    pub(crate) fn run_with_key_in(&self, root: &Path, words: &[&str]) -> Output {
         let mut command = self.tenure(words);
         command.arg("--root").arg(root).output().expect("it runs")
     }
 
-    pub(crate) fn operate(&self, words: &[&str]) -> Output {
-        self.operate_by(self.folder.path(), words)
+    pub(crate) fn run_as_operator(&self, words: &[&str]) -> Output {
+        self.run_with_key_in(self.folder.path(), words)
     }
 
     /// Runs a command that prints an API key.
     pub(crate) fn api_key(&self, words: &[&str]) -> String {
-        let output = self.operate(words);
-        assert!(output.status.success(), "{}", said(&output));
+        let output = self.run_as_operator(words);
+        assert!(output.status.success(), "{}", output_text(&output));
         text(&output.stdout).trim().to_owned()
     }
 }
@@ -104,7 +108,7 @@ pub(crate) fn text(bytes: &[u8]) -> String {
     String::from_utf8_lossy(bytes).into_owned()
 }
 
-pub(crate) fn said(output: &Output) -> String {
+pub(crate) fn output_text(output: &Output) -> String {
     text(&output.stdout) + &text(&output.stderr)
 }
 

@@ -7,12 +7,14 @@ use tenure_tests::members::{Members, PATIENCE};
 const TRACE: &str = "4bf92f3577b34da6a3ce929d0e0e4736";
 
 /// A JSON log line with this message about the request.
-fn told(members: &mut Members, member: usize, message: &str) -> Value {
-    members.process(member).line(PATIENCE, message, |line| {
-        let line: Value = serde_json::from_str(line).ok()?;
-        let is_it = line["request"] == TRACE && line["message"] == message;
-        is_it.then_some(line)
-    })
+fn find_log_line(members: &mut Members, member: usize, message: &str) -> Value {
+    members
+        .process(member)
+        .wait_for_line(PATIENCE, message, |line| {
+            let line: Value = serde_json::from_str(line).ok()?;
+            let is_it = line["request"] == TRACE && line["message"] == message;
+            is_it.then_some(line)
+        })
 }
 
 #[test]
@@ -22,21 +24,21 @@ fn a_request_has_one_name_in_the_logs_of_all_servers() {
         let mut command = members.command(member);
         let wanted = "info,tenure_http=debug,tenure_host=debug";
         command.env("TENURE_LOG", wanted);
-        members.start_by(member, command.args(["--log-format", "json"]));
+        members.start_with(member, command.args(["--log-format", "json"]));
     }
     let leader = members.leader(PATIENCE);
     let asked = 1 + leader % 3;
     let mut http = Http::connect(members.http(asked), PATIENCE).expect("it listens");
     let traceparent = format!("00-{TRACE}-00f067aa0ba902b7-01");
     let headers = [("traceparent", traceparent.as_str())];
-    let answer = http.ask("POST", "/v1/locks/a?holder=ann", &headers, PATIENCE);
+    let answer = http.request("POST", "/v1/locks/a?holder=ann", &headers, PATIENCE);
     let answer = answer.expect("it answers");
     assert_eq!(
         (answer.status, answer.header("request-id")),
         (200, Some(TRACE))
     );
 
-    let line = told(&mut members, asked, "a request was answered");
+    let line = find_log_line(&mut members, asked, "a request was answered");
     assert_eq!(
         (&line["server"], &line["status"]),
         (&asked.into(), &200.into())
@@ -46,7 +48,7 @@ fn a_request_has_one_name_in_the_logs_of_all_servers() {
         (&line["method"], &line["path"]),
         (&"POST".into(), &"/v1/locks/a".into())
     );
-    let line = told(&mut members, leader, "a majority has stored the request");
+    let line = find_log_line(&mut members, leader, "a majority has stored the request");
     assert_eq!(
         (&line["server"], &line["level"]),
         (&leader.into(), &"debug".into())
@@ -56,9 +58,9 @@ fn a_request_has_one_name_in_the_logs_of_all_servers() {
         "{line}"
     );
     // The server passes the identifier on to the other servers that it asks.
-    let answer = http.ask("GET", "/v1/servers", &headers, PATIENCE);
+    let answer = http.request("GET", "/v1/servers", &headers, PATIENCE);
     assert_eq!(answer.expect("it answers").status, 200);
-    let line = told(&mut members, leader, "a request was answered");
+    let line = find_log_line(&mut members, leader, "a request was answered");
     assert_eq!(line["path"], "/v1/server");
     for member in 1..=3 {
         let said = members.process(member).output();

@@ -1,6 +1,6 @@
 //! Users and their rights, through the command line and the clients, at servers with TLS.
 
-use crate::tls::{Cluster, authority_of, options, said, text};
+use crate::tls::{Cluster, authority_of, options, output_text, text};
 use serde_json::Value;
 use std::os::unix::fs::PermissionsExt as _;
 use std::process::{Command, Output};
@@ -19,8 +19,12 @@ mod unauthenticated;
 impl Cluster {
     /// Runs a command as an operator, which must succeed. Returns its output.
     fn change(&self, words: &[&str]) -> String {
-        let output = self.operate(words);
-        assert!(output.status.success(), "{words:?}: {}", said(&output));
+        let output = self.run_as_operator(words);
+        assert!(
+            output.status.success(),
+            "{words:?}: {}",
+            output_text(&output)
+        );
         text(&output.stdout)
     }
 
@@ -33,7 +37,7 @@ impl Cluster {
     }
 
     /// Lets a shell run the command in a refusal, as an admin who pastes it.
-    fn follow(&self, refusal: &str, admin: &str) {
+    fn run_suggested(&self, refusal: &str, admin: &str) {
         let (_, advice) = refusal
             .split_once("an admin can allow it: ")
             .expect(refusal);
@@ -46,19 +50,23 @@ impl Cluster {
             .env("TENURE_API_KEY", admin)
             .output()
             .expect("it runs");
-        assert!(output.status.success(), "{advice}: {}", said(&output));
+        assert!(
+            output.status.success(),
+            "{advice}: {}",
+            output_text(&output)
+        );
     }
 }
 
 #[track_caller]
 fn assert_done(output: &Output) {
-    assert!(output.status.success(), "{}", said(output));
+    assert!(output.status.success(), "{}", output_text(output));
 }
 
 #[track_caller]
 fn assert_refused(output: &Output, why: &str) {
     assert!(
-        !output.status.success() && said(output).contains(why),
+        !output.status.success() && output_text(output).contains(why),
         "{output:?}"
     );
 }
@@ -89,7 +97,7 @@ fn the_command_in_a_refusal_allows_the_request() {
             &cluster.run_as(&key, &["acquire", "stars/1"]),
             "(forbidden)",
         );
-        cluster.follow(&text(&refused.stderr), &admin);
+        cluster.run_suggested(&text(&refused.stderr), &admin);
         assert_done(&cluster.run_as(&key, words));
     }
 }
@@ -101,7 +109,7 @@ fn a_worker_can_renew_with_the_right_that_its_refusal_names() {
     let key = cluster.api_key(&["user", "add", "worker"]);
     cluster.change(&["push", "mails", "to=\"ann\"", "--data", "hello"]);
     let work = || cluster.run_as(&key, &["work", "mails", "--once", "--", "true"]);
-    cluster.follow(&text(&work().stderr), &admin);
+    cluster.run_suggested(&text(&work().stderr), &admin);
     assert_done(&work());
     // A renewal needs the right for the item's channel.
     let channel = "{_queue=\"mails\", to=\"ann\"}";
@@ -119,7 +127,7 @@ fn explain_decides_about_reserved_names_as_the_servers_do() {
     for (user, right) in users {
         let key = cluster.api_key(&[&["user", "add", user], right].concat());
         let lock = format!("{{_team=\"db\", of=\"{user}\"}}");
-        let explained = cluster.operate(&["explain", &lock, "--as", user]);
+        let explained = cluster.run_as_operator(&["explain", &lock, "--as", user]);
         let done = cluster.run_as(&key, &["acquire", &lock]);
         let allowed = [explained, done].map(|output| output.status.success());
         assert_eq!(allowed, [user != "all"; 2], "{user}");
@@ -159,7 +167,7 @@ fn rights_limits_and_api_keys_change_by_commands() {
         &old,
         &locks,
     ]);
-    let answers = said(&curl.output().expect("it runs"));
+    let answers = output_text(&curl.output().expect("it runs"));
     assert!(
         answers.contains("ci may start 2 changes a second"),
         "{answers}"
@@ -198,7 +206,7 @@ fn explain_says_of_a_user_what_the_servers_tell_that_user() {
     let explain = |claim: &str, user: Option<&str>| {
         let words: Vec<&str> = ["explain"].into_iter().chain(claim.split(' ')).collect();
         match user {
-            Some(user) => cluster.operate(&[&words[..], &["--as", user]].concat()),
+            Some(user) => cluster.run_as_operator(&[&words[..], &["--as", user]].concat()),
             None => cluster.run_as(&key, &words),
         }
     };
@@ -218,13 +226,13 @@ fn explain_says_of_a_user_what_the_servers_tell_that_user() {
             told.status.success(),
             is_allowed,
             "{claim}: {}",
-            said(&told)
+            output_text(&told)
         );
         assert_eq!(
             explained.status.code(),
             told.status.code(),
             "{claim}: {}",
-            said(&explained)
+            output_text(&explained)
         );
         // Only the operator has given `--root`, which the advised command then has too.
         let root = format!(" --root {}", cluster.folder.path().display());
@@ -235,7 +243,7 @@ fn explain_says_of_a_user_what_the_servers_tell_that_user() {
         assert!(
             text(&explained.stderr).ends_with(&why),
             "{claim}: {}",
-            said(&explained)
+            output_text(&explained)
         );
     }
     // A right with limits does not pass to the users of a service.
@@ -248,7 +256,7 @@ fn explain_says_of_a_user_what_the_servers_tell_that_user() {
     cluster.change(&["config", "set", "rights=warn"]);
     let warned = explain("billing/7", Some("ci"));
     assert!(
-        warned.status.success() && said(&warned).contains("rights=warn"),
+        warned.status.success() && output_text(&warned).contains("rights=warn"),
         "{warned:?}"
     );
 }
@@ -273,7 +281,7 @@ fn a_certificate_of_a_user_counts_as_its_api_key() {
             "POST",
             &url,
         ]);
-        said(&curl.output().expect("it runs"))
+        output_text(&curl.output().expect("it runs"))
     };
     let assert_says = |answer: String, part: &str| assert!(answer.contains(part), "{answer}");
     cluster.change(&[
@@ -309,11 +317,11 @@ fn a_certificate_of_a_user_counts_as_its_api_key() {
 
     // A command that fails changes no file and no key.
     assert_refused(
-        &cluster.operate(&["user", "key", "web", "--only", "--cert", &first]),
+        &cluster.run_as_operator(&["user", "key", "web", "--only", "--cert", &first]),
         "exists",
     );
     assert_refused(
-        &cluster.operate(&["user", "key", "unknown", "--cert", &none]),
+        &cluster.run_as_operator(&["user", "key", "unknown", "--cert", &none]),
         "no user",
     );
     assert!(!cluster.path("none").exists());
@@ -330,10 +338,10 @@ fn a_certificate_of_a_user_counts_as_its_api_key() {
 fn an_operator_reads_the_configuration_without_a_majority() {
     let mut cluster = Cluster::start(3);
     let admin = cluster.api_key(&["user", "add", "ann", "--admin"]);
-    cluster.servers[0].line(PATIENCE, "the user", |line| {
+    cluster.servers[0].wait_for_line(PATIENCE, "the user", |line| {
         line.contains("ann has a new").then_some(())
     });
-    assert_eq!(cluster.operate(&["user", "ls"]).stderr, b"");
+    assert_eq!(cluster.run_as_operator(&["user", "ls"]).stderr, b"");
     cluster.servers.truncate(1);
     let brief = |words: &[&'static str]| [words, &["--patience", "1s"]].concat();
     wait_until("the majority is lost", || {
@@ -348,7 +356,7 @@ fn an_operator_reads_the_configuration_without_a_majority() {
         (["config", "show"], "members_min"),
         (["config", "history"], "api_key"),
     ] {
-        let output = cluster.operate(&brief(&words));
+        let output = cluster.run_as_operator(&brief(&words));
         assert_done(&output);
         assert!(text(&output.stdout).contains(shown), "{output:?}");
         assert!(

@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 use tenure_tests::http::Http;
 use tenure_tests::members::{Members, PATIENCE, wait_until};
 use tenure_tests::native::Native;
-use tenure_tests::network::in_own_network;
+use tenure_tests::network::in_network_namespace;
 
 /// How long the server may take to notice, as the manual says, with some time for a busy machine.
 const NOTICED: Duration = Duration::from_secs(30);
@@ -15,31 +15,33 @@ const LOCK: &str = "/v1/locks/a";
 #[test]
 fn a_lock_is_not_kept_for_a_machine_that_vanished() {
     let name = "vanished_clients::a_lock_is_not_kept_for_a_machine_that_vanished";
-    in_own_network(name, || {
+    in_network_namespace(name, || {
         let mut members = Members::in_network(1);
         let mut command = members.command(1);
         let logs = "info,tenure_http=debug,tenure_tcp=debug";
-        members.start_by(1, command.arg("--bootstrap").env("TENURE_LOG", logs));
+        members.start_with(1, command.arg("--bootstrap").env("TENURE_LOG", logs));
         members.leader(PATIENCE);
         let address = members.http(1);
         let connect = || Http::connect(address, PATIENCE).expect("it listens");
         let ask = |method: &str, headers: &[(&str, &str)]| {
-            let answer = connect().ask(method, LOCK, headers, PATIENCE);
+            let answer = connect().request(method, LOCK, headers, PATIENCE);
             answer.expect("it answers").json()
         };
         let held = ask("POST", &[]);
         let mut waits = connect();
-        let said = waits.say("POST", &format!("{LOCK}?ttl=none&wait=1h"), &[], "");
+        let said = waits.send_request("POST", &format!("{LOCK}?ttl=none&wait=1h"), &[], "");
         said.expect("it is connected");
         wait_until("it waits", || ask("GET", &[])["waiting"] == 1);
         let _idle = Native::connect(members.client(1), PATIENCE).expect("it listens");
-        let said = members.process(1).lines();
+        let said = members.process(1).line_count();
         members.network().cut(1);
         let begun = Instant::now();
         for ended in ["an HTTP connection ended", "a client disconnected"] {
             let left = NOTICED.saturating_sub(begun.elapsed());
             let is_it = |line: &str| line.contains(ended).then_some(());
-            members.process(1).line_after(said, left, ended, is_it);
+            members
+                .process(1)
+                .wait_for_line_after(said, left, ended, is_it);
         }
         members.network().heal(1);
 

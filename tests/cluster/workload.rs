@@ -3,7 +3,7 @@
 
 use crate::clients::{
     AcquireOutcome, Claim, Grant, HttpClient, NativeClient, Released, RepeatableClaim,
-    RepeatableRequest, Servers, is_passing, trusted,
+    RepeatableRequest, Servers, is_transient, usable_ttl,
 };
 use crate::http_oracle::{HttpOracle, KnownOutcome};
 use crate::oracle::{Held, Oracle};
@@ -23,7 +23,7 @@ const LEASE: Duration = Duration::from_secs(60);
 /// The ttl of a holder that disappears without releasing its lock.
 const SHORT_LEASE: Duration = Duration::from_millis(700);
 /// How long a late writer waits until a later holder has written.
-const LATE_PATIENCE: Duration = Duration::from_millis(1500);
+const LATE_WRITE_TIMEOUT: Duration = Duration::from_millis(1500);
 
 /// The state that all clients share.
 #[derive(Debug)]
@@ -80,11 +80,11 @@ impl Load {
     }
 
     /// Checks that no promise was broken.
-    pub(crate) fn verdict(&self, members: &Members) {
+    pub(crate) fn assert_no_violations(&self, members: &Members) {
         let tally = self.oracle.tally();
         eprintln!("{:.1} s: {tally}", self.begin.elapsed().as_secs_f64());
-        let mut wrong = self.oracle.verdict();
-        wrong.extend(self.told.lies());
+        let mut wrong = self.oracle.violations();
+        wrong.extend(self.told.contradictions());
         assert!(
             wrong.is_empty(),
             "seed {}:\n{}\n{}",
@@ -119,7 +119,7 @@ pub(crate) fn run(load: &Arc<Load>, number: u64) {
         && number % 4 == 1
         && let Err(why) = seat.open_session(&client.name)
     {
-        load.oracle.wrong(why);
+        load.oracle.add_violation(why);
         return;
     }
     while !load.stop.load(Ordering::Relaxed) {
@@ -185,46 +185,46 @@ impl Client {
         };
         match ended {
             AcquireOutcome::Granted(grant) => self.hold(&claim, &grant, &retry, goes_away),
-            AcquireOutcome::Refused(code) => self.refused(&claim, code),
-            AcquireOutcome::NoAnswer(why) => self.oracle().wrong(why),
+            AcquireOutcome::Refused(code) => self.check_refusal(&claim, code),
+            AcquireOutcome::NoAnswer(why) => self.oracle().add_violation(why),
         }
         if self.one_in(4)
             && let ProtocolClient::Http(seat) = &mut self.seat
-            && let Err(why) = seat.look(&claim.key)
+            && let Err(why) = seat.inspect(&claim.key)
         {
-            self.oracle().wrong(why);
+            self.oracle().add_violation(why);
         }
         if self.one_in(8)
             && let ProtocolClient::Native(seat) = &mut self.seat
             && let Err(why) = seat.keep_alive()
         {
-            self.oracle().wrong(why);
+            self.oracle().add_violation(why);
         }
     }
 
-    fn refused(&self, claim: &Claim, code: u16) {
+    fn check_refusal(&self, claim: &Claim, code: u16) {
         // A short lease may have ended before the request was repeated.
         let ended = matches!(claim.life, Lifetime::Lease { ttl_ms } if u128::from(ttl_ms) < 1000)
             && code == codes::OVER.number;
         let expected = [codes::HELD, codes::WAIT_TIMEOUT, codes::CANCELLED];
         if ended || expected.iter().any(|known| known.number == code) {
             self.oracle().count("refused");
-        } else if matches!(self.seat, ProtocolClient::Http(_)) && is_passing(code) {
+        } else if matches!(self.seat, ProtocolClient::Http(_)) && is_transient(code) {
             self.oracle().count("given up");
         } else {
             self.oracle()
-                .wrong(format!("{}: refused with {code}: {claim:?}", self.name));
+                .add_violation(format!("{}: refused with {code}: {claim:?}", self.name));
         }
     }
 
     fn hold(&mut self, claim: &Claim, grant: &Grant, retry: &Retry, goes_away: bool) {
         let from = Instant::now();
         let mut until = match claim.life {
-            Lifetime::Lease { ttl_ms } => grant.sent + trusted(Duration::from_millis(ttl_ms)),
+            Lifetime::Lease { ttl_ms } => grant.sent + usable_ttl(Duration::from_millis(ttl_ms)),
             Lifetime::Session | Lifetime::Static | Lifetime::Fixed { .. } => self.session_until(),
         };
         if goes_away && let Ok(Some(renewed)) = self.renew(grant) {
-            until = renewed + trusted(SHORT_LEASE);
+            until = renewed + usable_ttl(SHORT_LEASE);
             self.oracle().count("renewed");
         }
         if from >= until {
@@ -236,30 +236,30 @@ impl Client {
         self.oracle().count("granted");
         self.work(claim, grant, until);
         if goes_away {
-            self.note(claim, grant, from, until);
-            self.come_too_late(grant, until);
+            self.record_hold(claim, grant, from, until);
+            self.write_with_stale_fence(grant, until);
             return;
         }
         if self.one_in(8) {
-            self.ask_again(claim, grant, retry, until);
+            self.check_retry(claim, grant, retry, until);
         }
         if self.one_in(8) {
-            self.doubt_a_renewal(grant, until);
+            self.check_renewal(grant, until);
         }
         self.work(claim, grant, until);
         let to = Instant::now().min(until);
-        self.note(claim, grant, from, to);
-        self.give_back(grant, to < until);
+        self.record_hold(claim, grant, from, to);
+        self.release_and_check(grant, to < until);
         if self.one_in(8) {
-            self.ask_after_the_end(claim, grant, retry);
+            self.retry_after_release(claim, grant, retry);
         }
         if claim.mode == Mode::Exclusive && self.one_in(10) {
-            self.come_too_late(grant, Instant::now());
+            self.write_with_stale_fence(grant, Instant::now());
         }
     }
 
     /// Releases a lock. If its holder still believes in it, the lock counts as held until then.
-    fn give_back(&mut self, grant: &Grant, is_believed: bool) {
+    fn release_and_check(&mut self, grant: &Grant, is_believed: bool) {
         let (once, twice) = (self.one_in(8), self.one_in(8));
         let before = match &mut self.seat {
             ProtocolClient::Http(seat) if once => seat.release_once(grant),
@@ -274,13 +274,13 @@ impl Client {
                 };
                 if is_believed && !is_true {
                     let (name, was) = (&self.name, if already { "lost" } else { "still there" });
-                    self.oracle().wrong(format!(
+                    self.oracle().add_violation(format!(
                         "{name}: a lock whose release was told {before:?} was {was}: {grant:?}"
                     ));
                 }
                 self.oracle().count("released");
             }
-            Err(why) => self.oracle().wrong(format!("{}: {why}", self.name)),
+            Err(why) => self.oracle().add_violation(format!("{}: {why}", self.name)),
         }
     }
 
@@ -292,22 +292,22 @@ impl Client {
     }
 
     /// Checks that the answer to a renewal matches the state of the lock.
-    fn doubt_a_renewal(&mut self, grant: &Grant, until: Instant) {
+    fn check_renewal(&mut self, grant: &Grant, until: Instant) {
         if let ProtocolClient::Http(seat) = &mut self.seat
             && let Err(why) = seat.renew_once(grant, LEASE)
             && Instant::now() < until
         {
-            self.oracle().wrong(why);
+            self.oracle().add_violation(why);
         }
     }
 
     /// Repeats the request of a released grant. The answer must report that grant, and no new one.
-    fn ask_after_the_end(&mut self, claim: &Claim, grant: &Grant, retry: &Retry) {
+    fn retry_after_release(&mut self, claim: &Claim, grant: &Grant, retry: &Retry) {
         let (ProtocolClient::Http(seat), Retry::Http(wanted)) = (&mut self.seat, retry) else {
             return;
         };
-        match seat.again(claim, wanted) {
-            Some(AcquireOutcome::Granted(second)) => self.oracle().wrong(format!(
+        match seat.repeat_elsewhere(claim, wanted) {
+            Some(AcquireOutcome::Granted(second)) => self.oracle().add_violation(format!(
                 "{}: {grant:?} was given back, and retried: {second:?}",
                 self.name
             )),
@@ -336,13 +336,13 @@ impl Client {
         };
         if !is_through && Instant::now() < until {
             let name = &self.name;
-            self.oracle().wrong(format!(
+            self.oracle().add_violation(format!(
                 "{name}: a holder was refused by the store, which has seen {highest}: {grant:?}"
             ));
         }
     }
 
-    fn note(&self, claim: &Claim, grant: &Grant, from: Instant, to: Instant) {
+    fn record_hold(&self, claim: &Claim, grant: &Grant, from: Instant, to: Instant) {
         let held = Held {
             fence: grant.fence,
             mode: claim.mode,
@@ -351,7 +351,7 @@ impl Client {
             entered: grant.entered,
             who: self.name.clone(),
         };
-        self.oracle().held(&grant.key, held);
+        self.oracle().record_hold(&grant.key, held);
     }
 
     fn release(&mut self, grant: &Grant, twice: bool) -> Result<Released, String> {
@@ -362,10 +362,12 @@ impl Client {
     }
 
     /// Repeats a request. The answer must equal the first, and be marked as a retry.
-    fn ask_again(&mut self, claim: &Claim, grant: &Grant, retry: &Retry, until: Instant) {
+    fn check_retry(&mut self, claim: &Claim, grant: &Grant, retry: &Retry, until: Instant) {
         let ended = match (&mut self.seat, retry) {
-            (ProtocolClient::Native(seat), Retry::Native(again)) => seat.again(claim, again),
-            (ProtocolClient::Http(seat), Retry::Http(again)) => seat.again(claim, again),
+            (ProtocolClient::Native(seat), Retry::Native(again)) => {
+                seat.repeat_elsewhere(claim, again)
+            }
+            (ProtocolClient::Http(seat), Retry::Http(again)) => seat.repeat_elsewhere(claim, again),
             (ProtocolClient::Native(_), Retry::Http(_))
             | (ProtocolClient::Http(_), Retry::Native(_)) => {
                 unreachable!("a client retries its own requests")
@@ -381,7 +383,7 @@ impl Client {
         if is_same {
             self.oracle().count("retried");
         } else if Instant::now() < until {
-            self.oracle().wrong(format!(
+            self.oracle().add_violation(format!(
                 "{}: {grant:?} was retried, and became {ended:?}",
                 self.name
             ));
@@ -389,8 +391,8 @@ impl Client {
     }
 
     /// Waits until another holder has written, and then tries to write with the old fence.
-    fn come_too_late(&self, grant: &Grant, over: Instant) {
-        let until = over + LATE_PATIENCE;
+    fn write_with_stale_fence(&self, grant: &Grant, over: Instant) {
+        let until = over + LATE_WRITE_TIMEOUT;
         while self.oracle().highest(&grant.key) <= grant.fence {
             if Instant::now() > until || self.load.stop.load(Ordering::Relaxed) {
                 return;
@@ -398,7 +400,7 @@ impl Client {
             thread::park_timeout(Duration::from_millis(5));
         }
         if self.oracle().write(&grant.key, grant.fence) {
-            self.oracle().wrong(format!(
+            self.oracle().add_violation(format!(
                 "{}: a late write got through: {grant:?}",
                 self.name
             ));

@@ -29,7 +29,7 @@ fn mistyped(members: &Members, member: usize) -> Member {
 /// Writes the data directory of a member with the library, since the program refuses such addresses.
 fn store(members: &Members, member: usize) {
     let file = members.config_file(member);
-    std::fs::write(&file, members.listening(member)).expect("there is room");
+    std::fs::write(&file, members.listen_config(member)).expect("there is room");
     let mut settings = Settings::load(&file).expect("it is valid");
     let all = MEMBERS.map(|member| mistyped(members, member));
     let config = Config::new(ClusterId([7; 16]), NodeId::new(member as u64), all.into());
@@ -44,7 +44,7 @@ fn store(members: &Members, member: usize) {
 
 /// The addresses of all members in the shared configuration.
 fn addresses(members: &Members) -> Vec<[String; 3]> {
-    let listed = members.operate(&["ls"], &["-o", "json"]);
+    let listed = members.run_member_command(&["ls"], &["-o", "json"]);
     let listed: Value = serde_json::from_str(&listed).expect("it is JSON");
     let listed = listed["members"].as_array().expect("they are listed");
     let of = |member: &Value| {
@@ -71,7 +71,7 @@ fn wrong_addresses_that_are_stored_open_and_are_mended() {
     for (member, addresses) in MEMBERS.iter().zip(&right) {
         // One at a time, while the others are still wrong.
         for (kind, address) in ["peer", "client", "http"].iter().zip(addresses) {
-            members.operate(
+            members.run_member_command(
                 &["set"],
                 &[&member.to_string(), &format!("{kind}={address}")],
             );
@@ -84,7 +84,7 @@ fn wrong_addresses_that_are_stored_open_and_are_mended() {
     assert_eq!(addresses(&members), right);
 
     // Without TLS the token key lets no client in, so there is no advice to replace it.
-    let removed = members.operated(&["remove"], &["3"]);
+    let removed = members.try_member_command(&["remove"], &["3"]);
     assert!(
         removed.status.success() && removed.stderr.is_empty(),
         "{removed:?}"

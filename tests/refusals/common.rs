@@ -17,7 +17,7 @@ pub(crate) struct Service {
 }
 
 impl Service {
-    pub(crate) fn of(servers: usize) -> Self {
+    pub(crate) fn start(servers: usize) -> Self {
         let mut members = Members::new(servers);
         members.start_all();
         let leader = members.leader(PATIENCE);
@@ -25,7 +25,7 @@ impl Service {
         let life = Lifetime::Static;
         let ask = acquire("before", Mode::Exclusive, life, Duration::ZERO, "before");
         let mut native = service.native();
-        let granted = native.ask(RequestId::new(7), &RetryIdentity::None, &ask, PATIENCE);
+        let granted = native.request(RequestId::new(7), &RetryIdentity::None, &ask, PATIENCE);
         let message = granted.expect("the server answers").message;
         assert!(
             matches!(message, ServerMessage::Decided { .. }),
@@ -45,10 +45,10 @@ impl Service {
     }
 
     /// Runs `what`, after which the server must still run with the same state.
-    pub(crate) fn unchanged<T>(&mut self, what: impl FnOnce(&mut Self) -> T) -> T {
+    pub(crate) fn assert_unchanged<T>(&mut self, what: impl FnOnce(&mut Self) -> T) -> T {
         let before = self.state();
         let done = what(self);
-        assert!(!self.members.process(self.leader).is_over(), "it runs");
+        assert!(!self.members.process(self.leader).has_exited(), "it runs");
         let after = self.state();
         assert_eq!(before, after, "the state changed");
         done
@@ -56,7 +56,7 @@ impl Service {
 }
 
 /// The text of a refusal, which must have this code.
-pub(crate) fn refused(message: &ServerMessage, code: Code) -> &str {
+pub(crate) fn refusal_text(message: &ServerMessage, code: Code) -> &str {
     match message {
         ServerMessage::Rejected(rejection) => {
             assert_eq!(rejection.code, code.number, "{rejection:?}");
@@ -68,15 +68,15 @@ pub(crate) fn refused(message: &ServerMessage, code: Code) -> &str {
 }
 
 /// Runs a command that ends by itself. Returns its status and output.
-pub(crate) fn ended(command: &mut Command) -> (ExitStatus, String) {
+pub(crate) fn run_to_exit(command: &mut Command) -> (ExitStatus, String) {
     let mut process = Process::start(command);
-    let status = process.end(PATIENCE);
+    let status = process.wait_for_exit(PATIENCE);
     (status, process.output())
 }
 
 /// Checks that the command ends with this status, and that its last line contains all of `words`.
-pub(crate) fn says(command: &mut Command, code: i32, words: &[&str]) {
-    let (status, output) = ended(command);
+pub(crate) fn assert_exits_with(command: &mut Command, code: i32, words: &[&str]) {
+    let (status, output) = run_to_exit(command);
     assert_eq!(status.code(), Some(code), "{output}");
     let last = output.lines().last().unwrap_or_default();
     for word in words {

@@ -16,7 +16,7 @@ mod faults;
 /// A server whose token key is in its data directory. It does not run.
 fn lone_server() -> Members {
     let server = Members::new(1);
-    let text = server.listening(1);
+    let text = server.listen_config(1);
     let text = text.replace("token_key = \"token.key\"\n", "");
     fs::write(server.config_file(1), text).expect("there is room");
     server
@@ -28,35 +28,35 @@ fn start(server: &mut Members, flags: &[&str]) -> Result<(), (Option<i32>, Strin
     let (serve, mut shell) = (server.command(1), Command::new("sh"));
     shell.args(["-c", "umask 022 && exec \"$@\"", "sh"]);
     shell.arg(serve.get_program()).args(serve.get_args());
-    server.start_by(1, shell.args(flags));
+    server.start_with(1, shell.args(flags));
     let (address, server) = (server.http(1), std::cell::RefCell::new(server));
     wait_until("the server is ready, or ends", || {
         let http = Http::connect(address, PATIENCE);
-        let ready = http.and_then(|mut http| http.ask("GET", "/readyz", &[], PATIENCE));
-        ready.is_ok_and(|ready| ready.status == 200) || server.borrow_mut().process(1).is_over()
+        let ready = http.and_then(|mut http| http.request("GET", "/readyz", &[], PATIENCE));
+        ready.is_ok_and(|ready| ready.status == 200) || server.borrow_mut().process(1).has_exited()
     });
     let server = server.into_inner();
-    match server.process(1).is_over() {
-        true => Err(server.ended(1)),
+    match server.process(1).has_exited() {
+        true => Err(server.wait_for_exit(1)),
         false => Ok(()),
     }
 }
 
-fn ask(server: &Members, method: &str, target: &str, headers: &[(&str, &str)]) -> Response {
+fn request(server: &Members, method: &str, target: &str, headers: &[(&str, &str)]) -> Response {
     let mut http = Http::connect(server.http(1), PATIENCE).expect("it listens");
-    let answer = http.ask(method, target, headers, PATIENCE);
+    let answer = http.request(method, target, headers, PATIENCE);
     answer.expect("it answers")
 }
 
 /// Takes a static lock. Returns its fence and its token.
 fn take(server: &Members, lock: &str) -> (u64, String) {
-    let grant = ask(server, "POST", &format!("/v1/locks/{lock}?ttl=none"), &[]).json();
+    let grant = request(server, "POST", &format!("/v1/locks/{lock}?ttl=none"), &[]).json();
     let token = grant["token"].as_str().expect("the lock is free");
     (grant["fence"].as_u64().expect("it has one"), token.into())
 }
 
 fn holder_of(server: &Members, lock: &str) -> Option<u64> {
-    ask(server, "GET", &format!("/v1/locks/{lock}"), &[]).json()["holders"][0]["fence"].as_u64()
+    request(server, "GET", &format!("/v1/locks/{lock}"), &[]).json()["holders"][0]["fence"].as_u64()
 }
 
 /// Saves a backup in the server's folder. A running server makes a snapshot for it.
@@ -72,7 +72,7 @@ fn make_snapshot(server: &Members) {
     save(server, ["--endpoints", &server.client(1).to_string()]);
 }
 
-fn founded() -> Members {
+fn bootstrapped_server() -> Members {
     let mut server = lone_server();
     start(&mut server, &["--bootstrap"]).expect("it founds a cluster");
     server
@@ -120,7 +120,7 @@ fn other_accounts_can_read_nothing_in_a_new_directory_or_in_one_that_was_open() 
             assert_eq!(mode(&path).unwrap_or(closed), closed, "{path:?}");
         }
     };
-    let mut server = founded();
+    let mut server = bootstrapped_server();
     let data = server.data(1);
     make_snapshot(&server);
     assert_eq!(mode(&data), Some(0o700));
@@ -144,7 +144,7 @@ fn an_account_that_may_read_the_token_key_finds_the_servers_or_is_told_why_not()
     if !can_run("root", || rustix::process::geteuid().is_root()) {
         return;
     }
-    let mut server = founded();
+    let mut server = bootstrapped_server();
     take(&server, "x");
     let (data, program) = (server.data(1), server.path().join("tenure"));
     let copied = Command::new("cp").arg(tenure()).arg(&program).status();
@@ -187,7 +187,7 @@ fn a_server_stops_when_a_file_that_it_writes_to_is_removed_or_replaced() {
         ("superblock", true),
         ("log-end", false),
     ] {
-        let mut server = founded();
+        let mut server = bootstrapped_server();
         let (file, other) = (server.data(1).join(name), server.path().join("other"));
         if is_replaced {
             copy(&file, &other);
@@ -195,7 +195,7 @@ fn a_server_stops_when_a_file_that_it_writes_to_is_removed_or_replaced() {
         } else {
             fs::remove_file(file).expect("it is there");
         }
-        let (code, output) = server.ended(1);
+        let (code, output) = server.wait_for_exit(1);
         assert_eq!(code, Some(70), "{output}");
         assert!(output.contains(&format!("{name} was removed")), "{output}");
     }
@@ -203,13 +203,13 @@ fn a_server_stops_when_a_file_that_it_writes_to_is_removed_or_replaced() {
 
 #[test]
 fn a_running_server_whose_snapshots_were_removed_still_gives_a_backup() {
-    let server = founded();
+    let server = bootstrapped_server();
     make_snapshot(&server);
     take(&server, "x");
     for folder in ["snap", "tmp"] {
         fs::remove_dir_all(server.data(1).join(folder)).expect("it is there");
     }
-    let metrics = ask(&server, "GET", "/metrics", &[]).body;
+    let metrics = request(&server, "GET", "/metrics", &[]).body;
     assert!(!metrics.contains("tenure_disk_free_bytes 0\n"), "{metrics}");
     make_snapshot(&server);
 }
@@ -217,7 +217,7 @@ fn a_running_server_whose_snapshots_were_removed_still_gives_a_backup() {
 /// So it works on a disk that is read-only or full, and leaves no file of another user.
 #[test]
 fn a_backup_from_a_data_directory_changes_nothing_in_it() {
-    let mut server = founded();
+    let mut server = bootstrapped_server();
     let data = server.data(1);
     take(&server, "x");
     server.kill(1);
@@ -241,7 +241,7 @@ fn a_backup_from_a_data_directory_changes_nothing_in_it() {
 
 #[test]
 fn the_advice_for_a_log_without_its_end_leads_to_higher_fences() {
-    let mut server = founded();
+    let mut server = bootstrapped_server();
     let (data, segment) = (server.data(1), server.data(1).join("wal/00000001.seg"));
     let (kept, _) = take(&server, "kept");
     server.kill(1);
@@ -264,7 +264,7 @@ fn the_advice_for_a_log_without_its_end_leads_to_higher_fences() {
 
 #[test]
 fn a_backup_and_doctor_tell_what_is_wrong_with_the_file_of_the_end() {
-    let mut server = founded();
+    let mut server = bootstrapped_server();
     take(&server, "x");
     server.kill(1);
     let data = server.data(1);
@@ -287,14 +287,14 @@ fn a_backup_and_doctor_tell_what_is_wrong_with_the_file_of_the_end() {
 
 #[test]
 fn a_server_that_starts_with_its_line_to_join_names_its_lost_token_key() {
-    let mut server = founded();
+    let mut server = bootstrapped_server();
     server.kill(1);
     let (data, address) = (server.data(1), server.http(1).to_string());
     fs::remove_file(data.join("token.key")).expect("it is there");
     let mut serve = Command::new(tenure());
     serve.args(["serve", "--listen", &address, "--join", &address, "--data"]);
-    server.start_by(1, serve.arg(&data));
-    let (code, output) = server.ended(1);
+    server.start_with(1, serve.arg(&data));
+    let (code, output) = server.wait_for_exit(1);
     assert_eq!(code, Some(78), "{output}");
     assert!(output.contains("token.key does not exist"), "{output}");
 }

@@ -22,8 +22,7 @@ fn copy(from: &Path, to: &Path) {
     }
 }
 
-/// Replaces `to` by `from`.
-fn put_in_place(from: &Path, to: &Path) {
+fn replace_dir(from: &Path, to: &Path) {
     fs::remove_dir_all(to).expect("it is there");
     fs::rename(from, to).expect("it is there");
 }
@@ -33,13 +32,13 @@ fn change(members: &mut Members, by: &str) {
     let leader = members.leader(PATIENCE);
     let mut http = Http::connect(members.http(leader), PATIENCE).expect("it listens");
     let path = format!("/v1/zones/default?locks=100000&by={}", by.replace(' ', "+"));
-    let answer = http.ask("PUT", &path, &[], PATIENCE);
+    let answer = http.request("PUT", &path, &[], PATIENCE);
     assert_eq!(answer.expect("it answers").status, 200);
     let until = Instant::now() + PATIENCE;
     for member in 1..=SERVERS {
         let mut http = Http::connect(members.http(member), PATIENCE).expect("it listens");
         loop {
-            let answer = http.ask("GET", "/v1/config/history", &[], PATIENCE);
+            let answer = http.request("GET", "/v1/config/history", &[], PATIENCE);
             if answer.expect("it answers").json()["changes"][0]["by"] == by {
                 break;
             }
@@ -55,7 +54,7 @@ fn work(members: &mut Members) {
     let mut http = Http::connect(members.http(leader), PATIENCE).expect("it listens");
     for number in 0..300 {
         let path = format!("/v1/locks/{number}?ttl=60s");
-        let answer = http.ask("POST", &path, &[], PATIENCE);
+        let answer = http.request("POST", &path, &[], PATIENCE);
         assert_eq!(answer.expect("it answers").status, 200);
     }
 }
@@ -69,19 +68,19 @@ fn stop_all(members: &mut Members) {
 /// The others recognize its configuration as one that they never had.
 #[test]
 fn a_server_that_was_not_put_back_with_the_others_is_refused() {
-    forget_one(1, 8);
+    restore_all_but_one(1, 8);
 }
 
 /// Its configuration seems newer to the others. Only the server itself can recognize that theirs is
 /// not part of its history.
 #[test]
 fn a_server_that_was_not_put_back_and_had_changed_more_refuses_the_others_and_stops() {
-    forget_one(8, 1);
+    restore_all_but_one(8, 1);
 }
 
 /// All data was copied, the cluster continued, and all servers but one were restored from the copy.
 /// `before` and `after` are the numbers of changes to the configuration before and after the copy.
-fn forget_one(before: usize, after: usize) {
+fn restore_all_but_one(before: usize, after: usize) {
     let mut members = Members::new(SERVERS);
     members.start_all();
     members.leader(PATIENCE);
@@ -100,34 +99,34 @@ fn forget_one(before: usize, after: usize) {
     let forgotten = members.path().join("forgotten");
     copy(&members.data(3), &forgotten);
     for (member, kept) in (1..).zip(&kept) {
-        put_in_place(kept, &members.data(member));
+        replace_dir(kept, &members.data(member));
     }
     members.start_all();
     for _ in 0..after {
         change(&mut members, "after");
     }
     members.kill(3);
-    put_in_place(&forgotten, &members.data(3));
+    replace_dir(&forgotten, &members.data(3));
     members.start(3);
-    is_shut_out(&mut members, 3);
+    assert_excluded(&mut members, 3);
     members.leader(PATIENCE);
 }
 
 /// Mostly the others recognize the server at its hello, and it stops. If it has not read enough of
 /// its log by then, it is accepted, and recognizes their history as another one.
-fn is_shut_out(members: &mut Members, odd: usize) {
+fn assert_excluded(members: &mut Members, odd: usize) {
     let until = Instant::now() + PATIENCE;
-    while !members.process(odd).is_over() {
+    while !members.process(odd).has_exited() {
         assert!(Instant::now() < until, "{}", members.output());
         let http = Http::connect(members.http(odd), PATIENCE);
-        let answer = http.and_then(|mut http| http.ask("GET", "/readyz", &[], PATIENCE));
+        let answer = http.and_then(|mut http| http.request("GET", "/readyz", &[], PATIENCE));
         if answer
             .is_ok_and(|answer| answer.status == 503 && answer.body.contains("different histories"))
         {
             return;
         }
     }
-    let (code, output) = members.ended(odd);
+    let (code, output) = members.wait_for_exit(odd);
     assert_eq!(code, Some(70), "{output}");
     let last = output.lines().last().unwrap_or_default();
     let words = [

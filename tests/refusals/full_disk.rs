@@ -1,6 +1,6 @@
 //! Full disks: what clients are told, which servers continue, and how the servers recover.
 
-use crate::common::refused;
+use crate::common::refusal_text;
 use std::time::{Duration, Instant};
 use tenure_core::base::ids::RequestId;
 use tenure_core::node::input::{ClientRequest, Proof, Token};
@@ -25,7 +25,7 @@ struct Caller {
 }
 
 impl Caller {
-    fn of(members: &Members, member: usize) -> Self {
+    fn connect(members: &Members, member: usize) -> Self {
         Self {
             native: Native::connect(members.client(member), PATIENCE).expect("it listens"),
             granted: Vec::new(),
@@ -39,7 +39,9 @@ impl Caller {
         let name = format!("{:01000}", self.asked);
         let ask = acquire(&name, Mode::Exclusive, life, Duration::ZERO, "");
         let id = RequestId::new(u128::from(self.asked));
-        let answered = self.native.ask(id, &RetryIdentity::None, &ask, PATIENCE);
+        let answered = self
+            .native
+            .request(id, &RetryIdentity::None, &ask, PATIENCE);
         let message = answered.expect("the server answers").message;
         if let ServerMessage::Decided {
             answer: Answer::Granted(grant),
@@ -65,7 +67,7 @@ impl Caller {
     }
 
     /// Claims a lock again and again until there is room.
-    fn take_when_there_is_room(&mut self) {
+    fn take_until_granted(&mut self) {
         let until = Instant::now() + PATIENCE;
         let before = self.granted.len();
         while self.granted.len() == before {
@@ -86,23 +88,23 @@ fn a_low_disk_refuses_new_work_and_loses_none() {
         let mut members = Members::new(1);
         let disk = SmallDisk::mount(&members.data(1), SMALL);
         members.start_all();
-        let mut caller = Caller::of(&members, 1);
-        refused(&caller.take_until_refused(), codes::DISK_FULL);
+        let mut caller = Caller::connect(&members, 1);
+        refusal_text(&caller.take_until_refused(), codes::DISK_FULL);
         assert!(caller.granted.len() > 100, "{} locks", caller.granted.len());
 
         // The server answers, and its state is unchanged.
         let full = members.state(1, PATIENCE);
         assert!(full.is_some(), "it answers no more: {}", members.output());
-        refused(&caller.take(Lifetime::Static), codes::DISK_FULL);
+        refusal_text(&caller.take(Lifetime::Static), codes::DISK_FULL);
         assert_eq!(members.state(1, PATIENCE), full, "the state changed");
 
         // Work that has begun can be finished, since a segment is left for it.
         let (grant, token) = caller.granted.pop().expect("locks were granted");
-        is_released(&release(&mut caller.native, 1, &grant, token));
+        assert_released(&release(&mut caller.native, 1, &grant, token));
 
         // With more room the server takes new work by itself.
         disk.resize(LARGE);
-        caller.take_when_there_is_room();
+        caller.take_until_granted();
 
         // After a restart all acknowledged locks exist. The test checks the last one and some of
         // the others.
@@ -111,7 +113,7 @@ fn a_low_disk_refuses_new_work_and_loses_none() {
         let mut native = Native::connect(members.client(1), PATIENCE).expect("it listens");
         for (number, (grant, token)) in caller.granted.iter().enumerate().rev().step_by(16) {
             let id = number as u128 + 1;
-            is_released(&release(&mut native, id, grant, *token));
+            assert_released(&release(&mut native, id, grant, *token));
         }
     });
 }
@@ -125,10 +127,10 @@ fn a_full_server_waits_for_room() {
         let mut members = Members::new(1);
         let disk = SmallDisk::mount(&members.data(1), SMALL);
         members.start_all();
-        let mut caller = Caller::of(&members, 1);
+        let mut caller = Caller::connect(&members, 1);
         caller.take(Lifetime::Lease { ttl_ms: 3_600_000 });
         let (leased, its) = caller.granted.pop().expect("it was granted");
-        refused(&caller.take_until_refused(), codes::DISK_FULL);
+        refusal_text(&caller.take_until_refused(), codes::DISK_FULL);
         let renew = ClientRequest::Renew {
             proof: proof(&leased, its),
             ttl_ms: None,
@@ -138,38 +140,39 @@ fn a_full_server_waits_for_room() {
             let id = RequestId::new(id);
             let answered = caller
                 .native
-                .ask(id, &RetryIdentity::None, &renew, patience);
+                .request(id, &RetryIdentity::None, &renew, patience);
             match answered.map(|answered| answered.message) {
                 // A request that waits for room gets no answer.
                 Err(_) => break,
                 Ok(ServerMessage::Decided { .. }) => {}
                 Ok(message) => {
-                    refused(&message, codes::DISK_FULL);
+                    refusal_text(&message, codes::DISK_FULL);
                     break;
                 }
             }
         }
-        is_full(&mut members, 1);
-        let mut other = Caller::of(&members, 1);
-        refused(&other.take(Lifetime::Static), codes::DISK_FULL);
+        wait_until_full(&mut members, 1);
+        let mut other = Caller::connect(&members, 1);
+        refusal_text(&other.take(Lifetime::Static), codes::DISK_FULL);
         let (grant, token) = caller.granted.pop().expect("locks were granted");
         let message = release(&mut other.native, 7, &grant, token);
-        refused(&message, codes::DISK_FULL);
-        assert!(!members.process(1).is_over(), "{}", members.output());
+        refusal_text(&message, codes::DISK_FULL);
+        assert!(!members.process(1).has_exited(), "{}", members.output());
         // A restart changes nothing, and needs no room.
         members.kill(1);
         members.start(1);
-        is_full(&mut members, 1);
+        wait_until_full(&mut members, 1);
 
         disk.resize(LARGE);
         members.leader(PATIENCE);
-        let mut other = Caller::of(&members, 1);
+        let mut other = Caller::connect(&members, 1);
         other.asked = 50_000;
-        other.take_when_there_is_room();
-        is_released(&release(&mut other.native, 8, &grant, token));
-        let message = other
-            .native
-            .ask(RequestId::new(9), &RetryIdentity::None, &renew, PATIENCE);
+        other.take_until_granted();
+        assert_released(&release(&mut other.native, 8, &grant, token));
+        let message =
+            other
+                .native
+                .request(RequestId::new(9), &RetryIdentity::None, &renew, PATIENCE);
         let message = message.expect("the server answers").message;
         let is_renewed = |answer: &Answer| matches!(answer, Answer::Renewed { .. });
         assert!(
@@ -188,7 +191,7 @@ fn two_servers_go_on_without_a_full_one_that_catches_up_later() {
         let mut members = Members::new(3);
         let disk = SmallDisk::mount(&members.data(1), SMALL);
         members.start_all();
-        let mut caller = Caller::of(&members, 2);
+        let mut caller = Caller::connect(&members, 2);
         // A leader with little room transfers its leadership. Requests that it refuses until then
         // are repeated.
         while !members.process(1).output().contains(FULL) {
@@ -196,11 +199,11 @@ fn two_servers_go_on_without_a_full_one_that_catches_up_later() {
             assert!(caller.granted.len() < 20_000, "it is never full");
         }
         for _ in 0..50 {
-            caller.take_when_there_is_room();
+            caller.take_until_granted();
         }
-        let leader = members.leader_but(1, PATIENCE);
-        refused(
-            &Caller::of(&members, 1).take(Lifetime::Static),
+        let leader = members.leader_except(1, PATIENCE);
+        refusal_text(
+            &Caller::connect(&members, 1).take(Lifetime::Static),
             codes::DISK_FULL,
         );
         let state =
@@ -220,18 +223,18 @@ fn two_servers_go_on_without_a_full_one_that_catches_up_later() {
         // Its vote counts, and is needed without the third server.
         let third = 5 - leader;
         members.kill(third);
-        let mut caller = Caller::of(&members, 1);
+        let mut caller = Caller::connect(&members, 1);
         caller.asked = 50_000;
-        caller.take_when_there_is_room();
+        caller.take_until_granted();
     });
 }
 
 /// The message of a server when no further record fits.
 const FULL: &str = "the emergency segment is full too";
 
-fn is_full(members: &mut Members, member: usize) {
+fn wait_until_full(members: &mut Members, member: usize) {
     let found = |line: &str| line.contains(FULL).then_some(());
-    members.process(member).line(PATIENCE, FULL, found);
+    members.process(member).wait_for_line(PATIENCE, FULL, found);
 }
 
 fn proof(grant: &Grant, token: Token) -> Proof {
@@ -247,11 +250,11 @@ fn proof(grant: &Grant, token: Token) -> Proof {
 fn release(native: &mut Native, id: u128, grant: &Grant, token: Token) -> ServerMessage {
     let release = ClientRequest::release(proof(grant, token));
     let id = RequestId::new((1 << 64) + id);
-    let answered = native.ask(id, &RetryIdentity::None, &release, PATIENCE);
+    let answered = native.request(id, &RetryIdentity::None, &release, PATIENCE);
     answered.expect("the server answers").message
 }
 
-fn is_released(message: &ServerMessage) {
+fn assert_released(message: &ServerMessage) {
     let is_there = matches!(
         message,
         ServerMessage::Decided {

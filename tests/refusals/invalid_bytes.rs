@@ -1,6 +1,6 @@
 //! Invalid bytes, which no client or server of this cluster sends.
 
-use crate::common::{Service, refused};
+use crate::common::{Service, refusal_text};
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
 use std::time::Instant;
@@ -36,12 +36,12 @@ fn garbage() -> Vec<u8> {
 
 #[test]
 fn a_client_of_another_cluster_is_told_so() {
-    Service::of(1).unchanged(|service| {
+    Service::start(1).assert_unchanged(|service| {
         let mut native = service.native();
         let other = ClusterId([0x5a; 16]);
         assert_ne!(native.cluster(), other);
         let message = native.hello(other, PATIENCE).expect("the server answers");
-        refused(&message, codes::WRONG_CLUSTER);
+        refusal_text(&message, codes::WRONG_CLUSTER);
         let own = native.cluster();
         let message = native.hello(own, PATIENCE).expect("the server answers");
         assert!(
@@ -53,7 +53,7 @@ fn a_client_of_another_cluster_is_told_so() {
 
 #[test]
 fn garbage_ends_a_connection_and_nothing_else() {
-    Service::of(1).unchanged(|service| {
+    Service::start(1).assert_unchanged(|service| {
         let members = &service.members;
         closed_after(members.peer(1), &garbage());
         // The first bytes of a command stream that is invalid, whatever follows.
@@ -67,17 +67,17 @@ fn garbage_ends_a_connection_and_nothing_else() {
 
 #[test]
 fn a_declared_length_of_4_gib_is_refused_before_it_is_believed() {
-    Service::of(1).unchanged(|service| {
+    Service::start(1).assert_unchanged(|service| {
         let before = memory(service);
         let mut native = service.native();
         let number = opcodes::KEY_VALUES.to_be_bytes();
         let bytes = [&number[..], &u32::MAX.to_be_bytes(), &[0; 64]].concat();
-        native.send(&bytes).expect("the server reads");
+        native.send_raw(&bytes).expect("the server reads");
         let until = Instant::now() + PATIENCE;
-        let heard = native.hear(until).expect("the server answers");
-        let text = refused(&heard.message, codes::TOO_LONG);
+        let heard = native.receive(until).expect("the server answers");
+        let text = refusal_text(&heard.message, codes::TOO_LONG);
         assert!(text.contains("4294967295"), "{text}");
-        let over = native.hear(until).expect_err("the connection is closed");
+        let over = native.receive(until).expect_err("the connection is closed");
         assert_ne!(over.kind(), std::io::ErrorKind::TimedOut, "{over}");
 
         closed_after(service.members.peer(1), &[0xff; 64]);
@@ -85,8 +85,8 @@ fn a_declared_length_of_4_gib_is_refused_before_it_is_believed() {
         let mut http = Http::connect(service.members.http(1), PATIENCE).expect("it listens");
         let head = "POST /v1/locks/a HTTP/1.1\r\nHost: a\r\nContent-Length: 4294967296\r\n\
                     Content-Type: application/json\r\n\r\n{";
-        http.send(head.as_bytes()).expect("the server reads");
-        let response = http.hear(until).expect("the server answers");
+        http.send_raw(head.as_bytes()).expect("the server reads");
+        let response = http.receive(until).expect("the server answers");
         assert_eq!(response.status, 413, "{response:?}");
         assert_eq!(response.json()["code"], "too-long");
         let after = memory(service);
@@ -106,15 +106,19 @@ fn memory(service: &mut Service) -> u64 {
 
 #[test]
 fn an_unknown_command_is_refused_and_the_next_one_served() {
-    Service::of(1).unchanged(|service| {
+    Service::start(1).assert_unchanged(|service| {
         let mut native = service.native();
-        native.send(&0x7abc_u16.to_be_bytes()).expect("it reads");
+        native
+            .send_raw(&0x7abc_u16.to_be_bytes())
+            .expect("it reads");
         let until = Instant::now() + PATIENCE;
-        let heard = native.hear(until).expect("the server answers");
-        let text = refused(&heard.message, codes::INVALID_COMMAND);
+        let heard = native.receive(until).expect("the server answers");
+        let text = refusal_text(&heard.message, codes::INVALID_COMMAND);
         assert!(text.contains("0x7abc"), "{text}");
-        native.send(&opcodes::PING.to_be_bytes()).expect("it reads");
-        let heard = native.hear(until).expect("the server answers");
+        native
+            .send_raw(&opcodes::PING.to_be_bytes())
+            .expect("it reads");
+        let heard = native.receive(until).expect("the server answers");
         assert_eq!(heard.message, ServerMessage::Pong);
 
         let mut http = Http::connect(service.members.http(1), PATIENCE).expect("it listens");
@@ -123,7 +127,9 @@ fn an_unknown_command_is_refused_and_the_next_one_served() {
             ("PUT", "/v1/locks/a", 405),
             ("POST", "/v1/locks/a?banana=1", 400),
         ] {
-            let response = http.ask(method, target, &[], PATIENCE).expect("it answers");
+            let response = http
+                .request(method, target, &[], PATIENCE)
+                .expect("it answers");
             assert_eq!(response.status, status, "{response:?}");
             assert!(response.json()["detail"].is_string(), "{response:?}");
         }
@@ -132,7 +138,7 @@ fn an_unknown_command_is_refused_and_the_next_one_served() {
 
 #[test]
 fn half_a_request_does_nothing() {
-    Service::of(1).unchanged(|service| {
+    Service::start(1).assert_unchanged(|service| {
         // The name of a lock, and half of the command that takes it.
         let mut native = service.native();
         let id = RequestId::new(1);
@@ -145,10 +151,10 @@ fn half_a_request_does_nothing() {
         );
         let mut whole = bytes::BytesMut::new();
         let client = tenure_core::protocol::command::RetryIdentity::None;
-        tenure_core::wire::client::ClientConnection::default().ask(id, &client, &ask, &mut whole);
-        native.send(&whole[..whole.len() - 1]).expect("it reads");
+        tenure_core::wire::client::ClientConnection::default().write_request(id, &client, &ask, &mut whole);
+        native.send_raw(&whole[..whole.len() - 1]).expect("it reads");
         native.finish().expect("the connection stands");
-        let over = native.hear(Instant::now() + PATIENCE);
+        let over = native.receive(Instant::now() + PATIENCE);
         assert!(over.is_err(), "{over:?}");
 
         let address = service.members.http(1);
@@ -158,9 +164,9 @@ fn half_a_request_does_nothing() {
             let text = format!(
                 "POST /v1/locks/half HTTP/1.1\r\nHost: a\r\n{json}Content-Length: {length}\r\n\r\n{body}"
             );
-            http.send(text.as_bytes()).expect("it reads");
+            http.send_raw(text.as_bytes()).expect("it reads");
             http.finish().expect("the connection stands");
-            if let Ok(response) = http.hear(Instant::now() + PATIENCE) {
+            if let Ok(response) = http.receive(Instant::now() + PATIENCE) {
                 assert_eq!(response.status, 400, "{response:?}");
             }
         }

@@ -1,6 +1,6 @@
 //! Invalid requests in each protocol, and invalid arguments on the command line.
 
-use crate::common::{Service, refused, says};
+use crate::common::{Service, assert_exits_with, refusal_text};
 use std::process::Command;
 use std::time::Instant;
 use tenure_core::wire::client::opcodes;
@@ -21,9 +21,9 @@ fn acquire(service: &Service, words: &[&str]) -> Command {
 
 #[test]
 fn a_ttl_of_banana_is_refused() {
-    Service::of(1).unchanged(|service| {
+    Service::start(1).assert_unchanged(|service| {
         let mut http = Http::connect(service.members.http(1), PATIENCE).expect("it listens");
-        let response = http.ask("POST", "/v1/locks/a?ttl=banana", &[], PATIENCE);
+        let response = http.request("POST", "/v1/locks/a?ttl=banana", &[], PATIENCE);
         let response = response.expect("the server answers");
         assert_eq!(response.status, 400, "{response:?}");
         let problem = response.json();
@@ -31,7 +31,7 @@ fn a_ttl_of_banana_is_refused() {
         assert_eq!(problem["field"], "ttl");
         assert_eq!(problem["outcome"], "not_applied");
         let (status, output) =
-            crate::common::ended(&mut acquire(service, &["a", "--ttl", "banana"]));
+            crate::common::run_to_exit(&mut acquire(service, &["a", "--ttl", "banana"]));
         assert_eq!(status.code(), Some(2), "{output}");
         assert!(
             output.contains("banana") && output.contains("--ttl"),
@@ -43,9 +43,9 @@ fn a_ttl_of_banana_is_refused() {
 #[test]
 fn a_name_of_2_kib_is_refused() {
     let name = "n".repeat(2048);
-    Service::of(1).unchanged(|service| {
+    Service::start(1).assert_unchanged(|service| {
         let mut http = Http::connect(service.members.http(1), PATIENCE).expect("it listens");
-        let response = http.ask("POST", &format!("/v1/locks/{name}"), &[], PATIENCE);
+        let response = http.request("POST", &format!("/v1/locks/{name}"), &[], PATIENCE);
         let response = response.expect("the server answers");
         assert_eq!(response.status, 400, "{response:?}");
         let detail = response.json()["detail"].to_string();
@@ -59,13 +59,13 @@ fn a_name_of_2_kib_is_refused() {
         bytes.extend_from_slice(&2048_u16.to_be_bytes());
         bytes.extend_from_slice(name.as_bytes());
         bytes.extend_from_slice(&opcodes::SET_LOCK.to_be_bytes());
-        native.send(&bytes).expect("the server reads");
-        let heard = native.hear(Instant::now() + PATIENCE);
+        native.send_raw(&bytes).expect("the server reads");
+        let heard = native.receive(Instant::now() + PATIENCE);
         let heard = heard.expect("the server answers");
-        let text = refused(&heard.message, codes::TOO_LONG);
+        let text = refusal_text(&heard.message, codes::TOO_LONG);
         assert!(text.contains("2048") && text.contains("1024"), "{text}");
 
-        let (status, output) = crate::common::ended(&mut acquire(service, &[&name]));
+        let (status, output) = crate::common::run_to_exit(&mut acquire(service, &[&name]));
         assert!(!status.success(), "{output}");
         assert!(output.contains("1024"), "{output}");
     });
@@ -77,6 +77,6 @@ fn a_configuration_with_a_typo_is_named_with_its_line() {
     let text = members.config("kill", 1).replace("data =", "dta =");
     std::fs::write(members.config_file(1), text).expect("the file can be written");
     let words = ["1.toml:3", "unknown field `dta`"];
-    says(&mut members.command(1), 78, &words);
+    assert_exits_with(&mut members.command(1), 78, &words);
     assert!(!members.data(1).exists(), "nothing was touched");
 }

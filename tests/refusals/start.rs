@@ -1,11 +1,11 @@
 //! Servers that must not start, or must be ignored by the others.
 
-use crate::common::{Service, says};
+use crate::common::{Service, assert_exits_with};
 use std::fs;
 use std::net::TcpListener;
 use std::time::{Duration, Instant};
 use tenure_core::base::ids::{NodeId, Slot};
-use tenure_tests::loopback::own_address;
+use tenure_tests::loopback::private_address;
 use tenure_tests::members::{Members, PATIENCE, State};
 
 #[test]
@@ -16,7 +16,7 @@ fn a_port_in_use_is_named() {
         let address = address(&members, 1);
         let taken = TcpListener::bind(address).expect("it is free");
         let words = [&address.to_string(), "in use"];
-        says(&mut members.command(1), 71, &words);
+        assert_exits_with(&mut members.command(1), 71, &words);
         assert!(!members.data(1).exists(), "nothing was touched");
         drop(taken);
     }
@@ -24,32 +24,32 @@ fn a_port_in_use_is_named() {
 
 #[test]
 fn a_data_directory_in_use_is_named() {
-    Service::of(1).unchanged(|service| {
+    Service::start(1).assert_unchanged(|service| {
         let members = &service.members;
         // The same server with other addresses.
         let old = members.client(1).ip().to_string();
         let text = members.config("kill", 1);
-        let text = text.replace(&old, &own_address().to_string());
+        let text = text.replace(&old, &private_address().to_string());
         let file = members.path().join("second.toml");
         fs::write(&file, text).expect("the file can be written");
         let mut command = std::process::Command::new(tenure_tests::binary::tenure());
         command.args(["serve", "--config"]).arg(&file);
-        says(&mut command, 71, &["data-1", "in use by another server"]);
+        assert_exits_with(&mut command, 71, &["data-1", "in use by another server"]);
     });
 }
 
 #[test]
 fn a_second_server_with_the_same_id_is_refused_by_the_others() {
-    let mut service = Service::of(3);
+    let mut service = Service::start(3);
     let victim = 1 + service.leader % 3;
-    service.unchanged(|service| {
+    service.assert_unchanged(|service| {
         let members = &mut service.members;
         // Another directory and another address, but the number of a running server.
         let text = members.config("kill", victim);
         let lines = text.lines().map(|line| {
             if line.starts_with(&format!("{victim} = ")) {
                 let old = members.client(victim).ip().to_string();
-                line.replace(&old, &own_address().to_string())
+                line.replace(&old, &private_address().to_string())
             } else {
                 line.replace(&format!("data-{victim}"), "data-impostor")
             }
@@ -63,7 +63,7 @@ fn a_second_server_with_the_same_id_is_refused_by_the_others() {
             &format!("server {victim} is known with data directory"),
             "lost its data",
         ];
-        says(&mut command, 70, &words);
+        assert_exits_with(&mut command, 70, &words);
         assert_eq!(members.leader(PATIENCE), service.leader, "the leader leads");
     });
 }
@@ -92,7 +92,7 @@ fn a_server_that_lost_its_data_does_not_come_back_under_its_number() {
     members.start(3);
     members.leader(PATIENCE);
     members.start(2);
-    let (code, output) = members.ended(2);
+    let (code, output) = members.wait_for_exit(2);
     assert_eq!(code, Some(70), "{output}");
     let last = output.lines().last().unwrap_or_default();
     let says = |word| assert!(last.contains(word), "{output}");
@@ -134,7 +134,7 @@ fn a_new_server_of_another_cluster_waits_and_names_the_refusing_server() {
     };
     members
         .process(3)
-        .line(PATIENCE, "it to name the refusing server", refused);
+        .wait_for_line(PATIENCE, "it to name the refusing server", refused);
     let after = members.state(leader, PATIENCE).expect("it answers");
     assert_eq!(before, after, "the state changed");
     assert_eq!(after.leader, Some(NodeId::new(leader as u64)));

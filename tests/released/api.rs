@@ -72,7 +72,7 @@ fn all_of_the_interface_is_there() {
     let mut members = Members::new(1);
     members.start_all();
     let http = Http::connect(members.http(1), PATIENCE);
-    let new = http.and_then(|mut http| http.ask("GET", "/openapi.json", &[], PATIENCE));
+    let new = http.and_then(|mut http| http.request("GET", "/openapi.json", &[], PATIENCE));
     let new = new.expect("it answers").json();
     let releases = Release::all().into_iter();
     let mut broken: Vec<_> = releases

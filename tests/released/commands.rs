@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use std::process::{Command, Output};
 use tenure_tests::binary::tenure;
-use tenure_tests::loopback::own_address;
+use tenure_tests::loopback::private_address;
 use tenure_tests::members::{Members, PATIENCE};
 use tenure_tests::release::Release;
 
@@ -42,10 +42,12 @@ fn the_environment_says_what_it_said() {
     serve
         .env("TENURE_LOG", "info")
         .env("TENURE_LOG_FORMAT", "json");
-    members.start_by(1, &mut serve);
+    members.start_with(1, &mut serve);
     members.leader(PATIENCE);
     let is_json = |line: &str| serde_json::from_str::<Value>(line).ok();
-    let said = members.process(1).line(PATIENCE, "a line of JSON", is_json);
+    let said = members
+        .process(1)
+        .wait_for_line(PATIENCE, "a line of JSON", is_json);
     assert_eq!(said["level"], "info", "{said}");
 
     let zone = Command::new(tenure())
@@ -72,7 +74,7 @@ fn the_environment_says_what_it_said() {
 #[test]
 fn a_file_of_one_that_joins_is_understood() {
     let folder = tempfile::tempdir().expect("a folder can be made");
-    let address = own_address();
+    let address = private_address();
     for last in ["token_file = \"join.token\"", "id = 4"] {
         let text = format!(
             "data = \"data\"\ntoken_key = \"token.key\"\n[listen]\npeer = \"{address}:7602\"\n\
@@ -81,15 +83,15 @@ fn a_file_of_one_that_joins_is_understood() {
         );
         let file = folder.path().join("join.toml");
         std::fs::write(&file, text).expect("it can be written");
-        assert!(is_understood(&file), "{last}");
+        assert!(is_config_accepted(&file), "{last}");
         let text = std::fs::read_to_string(&file).expect("it is there");
         std::fs::write(&file, text + "unknown = 1\n").expect("it can be written");
-        assert!(!is_understood(&file));
+        assert!(!is_config_accepted(&file));
     }
 }
 
 /// Whether `doctor` accepts the fields of a file. Its other checks fail here.
-fn is_understood(file: &Path) -> bool {
+fn is_config_accepted(file: &Path) -> bool {
     let mut doctor = Command::new(tenure());
     doctor.args(["doctor", "-o", "json", "--config"]).arg(file);
     let said = run(&mut doctor).stdout;

@@ -15,7 +15,7 @@ const REWORDED: [(&str, &str); 1] = [(
 )];
 
 /// Asserts that everything in `old` is also in `new`, with the same meaning.
-pub(crate) fn assert_says(place: &str, old: &Value, new: &Value) {
+pub(crate) fn assert_includes(place: &str, old: &Value, new: &Value) {
     match (old, new) {
         (Value::Object(old), Value::Object(new)) => {
             for (name, old) in old {
@@ -24,14 +24,14 @@ pub(crate) fn assert_says(place: &str, old: &Value, new: &Value) {
                     panic!("{place} is gone: it was {old}");
                 };
                 if !is_moved_by_time(&place, name, old, new) {
-                    assert_says(&place, old, new);
+                    assert_includes(&place, old, new);
                 }
             }
         }
         (Value::Array(old), Value::Array(new)) => {
             assert_eq!(old.len(), new.len(), "{place}: {}", json!([old, new]));
             for (index, (old, new)) in old.iter().zip(new).enumerate() {
-                assert_says(&format!("{place}[{index}]"), old, new);
+                assert_includes(&format!("{place}[{index}]"), old, new);
             }
         }
         (Value::String(old), Value::String(new)) if REWORDED.contains(&(old, new)) => {}

@@ -1,7 +1,7 @@
 //! A cluster without TLS becomes a secure one while it serves, as described in `docs/DEPLOYING.md`,
 //! and keeps all its data.
 
-use crate::compare::assert_says;
+use crate::compare::assert_includes;
 use crate::fixtures::Store;
 use rustix::process::Signal;
 use serde_json::Value;
@@ -11,10 +11,10 @@ use std::path::PathBuf;
 use std::process::{Command, Output};
 use std::time::{Duration, Instant};
 use tenure_tests::binary::tenure;
-use tenure_tests::network::{in_own_network, own_machine};
+use tenure_tests::network::{add_remote_address, in_network_namespace};
 use tenure_tests::process::Process;
 
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 const MEMBERS: [u16; 3] = [1, 2, 3];
 /// The address of the members in the stored cluster.
 const OLD: &str = "127.77.0.1";
@@ -41,22 +41,22 @@ impl Members {
         let server = self.servers[usize::from(member) - 1].take();
         let mut server = server.expect("it runs");
         server.signal(Signal::TERM);
-        let status = server.end(PATIENCE);
+        let status = server.wait_for_exit(TIMEOUT);
         assert!(status.success(), "{status}: {}", server.output());
     }
 
     /// Runs a command as an operator of one server.
-    fn ask(&self, member: u16, words: &[&str]) -> Output {
+    fn run_as_operator(&self, member: u16, words: &[&str]) -> Output {
         let mut command = Command::new(tenure());
         command.args(words).arg("--root").arg(self.file(member));
         command.output().expect("it runs")
     }
 
     /// Repeats a command until it succeeds. Returns its output.
-    fn until(&self, member: u16, words: &[&str]) -> String {
-        let until = Instant::now() + PATIENCE;
+    fn retry_until_ok(&self, member: u16, words: &[&str]) -> String {
+        let until = Instant::now() + TIMEOUT;
         loop {
-            let output = self.ask(member, words);
+            let output = self.run_as_operator(member, words);
             if output.status.success() {
                 return String::from_utf8(output.stdout).expect("it is text");
             }
@@ -66,7 +66,7 @@ impl Members {
 
     /// The static locks, which a cluster never loses.
     fn locks(&self, member: u16) -> Value {
-        let list = self.until(member, &["ls", "-o", "json"]);
+        let list = self.retry_until_ok(member, &["ls", "-o", "json"]);
         let locks = list.lines().map(|line| {
             let lock: Value = serde_json::from_str(line).expect("it is JSON");
             lock
@@ -82,7 +82,7 @@ impl Members {
 
     /// Moves a member to the new address, as an operator does: in its file, with a restart, and in
     /// the shared configuration.
-    fn moves(&mut self, member: u16) {
+    fn move_member(&mut self, member: u16) {
         self.stop(member);
         let file = self.file(member);
         let text = fs::read_to_string(&file).expect("it can be read");
@@ -95,15 +95,15 @@ impl Members {
         fs::write(&file, lines.join("\n")).expect("there is room");
         self.start(member);
         let words = ["http", "client", "peer"].map(|kind| {
-            let address = self.at(self.address, member, kind);
+            let address = self.address(self.address, member, kind);
             format!("{kind}={address}")
         });
         let [http, client, peer] = &words;
         let number = member.to_string();
-        self.until(member, &["member", "set", &number, http, client, peer]);
+        self.retry_until_ok(member, &["member", "set", &number, http, client, peer]);
     }
 
-    fn at(&self, address: IpAddr, member: u16, kind: &str) -> String {
+    fn address(&self, address: IpAddr, member: u16, kind: &str) -> String {
         let of_kind = match kind {
             "http" => 0,
             "client" => 1,
@@ -115,7 +115,8 @@ impl Members {
     /// The old and new addresses of all members for native clients.
     fn endpoints(&self) -> String {
         let old = OLD.parse().expect("an address");
-        let of = |member| [old, self.address].map(|address| self.at(address, member, "client"));
+        let of =
+            |member| [old, self.address].map(|address| self.address(address, member, "client"));
         let all: Vec<String> = MEMBERS.into_iter().flat_map(of).collect();
         all.join(",")
     }
@@ -124,19 +125,19 @@ impl Members {
 #[test]
 fn an_insecure_cluster_becomes_a_secure_one_while_it_serves() {
     let name = "enable_tls::an_insecure_cluster_becomes_a_secure_one_while_it_serves";
-    in_own_network(name, || {
+    in_network_namespace(name, || {
         let mut members = Members {
             store: Store::open("three"),
             servers: [None, None, None],
-            address: own_machine(),
+            address: add_remote_address(),
         };
         for member in MEMBERS {
             members.start(member);
         }
         let locks = members.locks(1);
         assert!(locks.as_array().is_some_and(|locks| !locks.is_empty()));
-        members.until(1, &["config", "set", "rights=warn"]);
-        let key = members.until(1, &["user", "add", "ci", "--allow", "lock deploy/*"]);
+        members.retry_until_ok(1, &["config", "set", "rights=warn"]);
+        let key = members.retry_until_ok(1, &["user", "add", "ci", "--allow", "lock deploy/*"]);
         let endpoints = members.endpoints();
         let as_ci = |words: &[&str]| {
             let mut command = Command::new(tenure());
@@ -158,14 +159,14 @@ fn an_insecure_cluster_becomes_a_secure_one_while_it_serves() {
             held,
         ];
         let mut holder = Process::start(&mut as_ci(&words));
-        holder.line(PATIENCE, "the lock", |line| (line == "held").then_some(()));
+        holder.wait_for_line(TIMEOUT, "the lock", |line| (line == "held").then_some(()));
 
         for member in MEMBERS {
-            members.moves(member);
+            members.move_member(member);
         }
-        members.until(2, &["config", "set", "rights=on"]);
-        assert!(!holder.is_over(), "{}", holder.output());
-        assert_says("locks", &locks, &members.locks(3));
+        members.retry_until_ok(2, &["config", "set", "rights=on"]);
+        assert!(!holder.has_exited(), "{}", holder.output());
+        assert_includes("locks", &locks, &members.locks(3));
         let taken = as_ci(&["acquire", "deploy/held"]).output();
         let taken = taken.expect("it runs");
         assert!(!taken.status.success(), "its holder has it: {taken:?}");
@@ -173,7 +174,7 @@ fn an_insecure_cluster_becomes_a_secure_one_while_it_serves() {
         let refused = String::from_utf8(other.expect("it runs").stderr).expect("it is text");
         assert!(refused.contains("ci may not lock billing/7"), "{refused}");
         holder.signal(Signal::TERM);
-        holder.end(PATIENCE);
+        holder.wait_for_exit(TIMEOUT);
         for member in MEMBERS {
             members.stop(member);
         }

@@ -24,7 +24,7 @@ fn limits_and_queues_wait_for_the_last_server_and_stay_out_of_released_lists() {
     let (_addresses, store) = Store::open_three();
     // The third server has not reported a newer version, as if it still ran the release.
     let [first, second] = [1, 2].map(|member| Server::member(&store, member));
-    let servers = [first.ready(), second.ready()];
+    let servers = [first.wait_until_ready(), second.wait_until_ready()];
     let new = tenure().as_os_str();
     for server in &servers {
         for line in NEW
@@ -36,27 +36,27 @@ fn limits_and_queues_wait_for_the_last_server_and_stay_out_of_released_lists() {
         }
     }
     // Below its level, the value of a claim is written in a second step.
-    good(new, &servers[0], "acquire elected --ttl 1h --value here");
-    assert!(good(new, &servers[0], "show elected").contains("written   here"));
-    let (server, _third) = (&servers[0], Server::member(&store, 3).ready());
+    run_ok(new, &servers[0], "acquire elected --ttl 1h --value here");
+    assert!(run_ok(new, &servers[0], "show elected").contains("written   here"));
+    let (server, _third) = (&servers[0], Server::member(&store, 3).wait_until_ready());
     wait_until("all servers know limits", || {
         run(new, server, NEW[0]).status.success()
     });
     for line in NEW.iter().chain(&["push jobs name=\"c\""]) {
-        good(new, server, line);
+        run_ok(new, server, line);
     }
 
     let released = Release::built().into_iter().map(Release::program);
     for reader in released.chain([tenure().to_owned()]) {
         for line in ["ls -o json", "history -o json", "show beside -o json"] {
-            let listed = good(reader.as_os_str(), server, line);
+            let listed = run_ok(reader.as_os_str(), server, line);
             assert!(listed.contains("beside"), "{line}: {listed}");
             let has_reserved = listed.contains("_limit") || listed.contains("_queue");
             assert!(!has_reserved, "{line}: {listed}");
         }
     }
     for line in ["ls", "ls --selector _limit=any", "ls --reserved -o json"] {
-        let asked = good(new, server, line);
+        let asked = run_ok(new, server, line);
         assert!(asked.contains("{_limit="), "{line}: {asked}");
     }
 }
@@ -67,7 +67,7 @@ fn run(binary: &OsStr, server: &Server, line: &str) -> Output {
     command.args(line.split(' ')).output().expect("it runs")
 }
 
-fn good(binary: &OsStr, server: &Server, line: &str) -> String {
+fn run_ok(binary: &OsStr, server: &Server, line: &str) -> String {
     let output = run(binary, server, line);
     assert!(output.status.success(), "{line}: {output:?}");
     String::from_utf8(output.stdout).expect("it is text")

@@ -25,13 +25,13 @@ pub(crate) struct Store {
 }
 
 impl Store {
-    /// Like [`Store::of`], with the first release.
+    /// Like [`Store::from_release`], with the first release.
     pub(crate) fn open(name: &str) -> Self {
-        Self::of(Release::all()[0], name)
+        Self::from_release(Release::all()[0], name)
     }
 
     /// Unpacks `NAME.tar.gz` of a release into a new folder.
-    pub(crate) fn of(release: Release, name: &str) -> Self {
+    pub(crate) fn from_release(release: Release, name: &str) -> Self {
         let folder = tempfile::tempdir().expect("a folder can be made");
         let unpacked = Command::new("tar")
             .arg("-xzf")
@@ -49,18 +49,18 @@ impl Store {
         }
     }
 
-    /// Like [`Store::three_of`], with the first release.
+    /// Like [`Store::three_from_release`], with the first release.
     pub(crate) fn open_three() -> (File, Self) {
-        Self::three_of(Release::all()[0])
+        Self::three_from_release(Release::all()[0])
     }
 
     /// Unpacks the cluster of three. Its members look for each other at their old addresses, so only
     /// one test on a machine may run them: the one that has the returned file open.
-    pub(crate) fn three_of(release: Release) -> (File, Self) {
+    pub(crate) fn three_from_release(release: Release) -> (File, Self) {
         let lock = File::create(std::env::temp_dir().join("tenure-released-three"));
         let lock = lock.expect("a file can be made");
         lock.lock().expect("it can be locked");
-        (lock, Self::of(release, "three"))
+        (lock, Self::from_release(release, "three"))
     }
 
     /// The time since the copy was unpacked. No more agreed time has passed since the data was
@@ -76,20 +76,20 @@ impl Store {
 
     /// The state when the directory was written: the answer to a `GET` of each address, and the
     /// output of commands.
-    pub(crate) fn looks(&self) -> &serde_json::Map<String, Value> {
+    pub(crate) fn recorded_views(&self) -> &serde_json::Map<String, Value> {
         self.told["looks"].as_object().expect("they are listed")
     }
 
     /// A request from that time with its answer, by its name in `make.py`.
-    pub(crate) fn told(&self, name: &str) -> &Value {
+    pub(crate) fn recorded_exchange(&self, name: &str) -> &Value {
         let told = &self.told["told"][name];
         assert!(told.is_object(), "nothing is called `{name}`");
         told
     }
 
     /// A field of the answer to such a request.
-    pub(crate) fn word(&self, name: &str, word: &str) -> String {
-        let answer = &self.told(name)["answer"][word];
+    pub(crate) fn recorded_field(&self, name: &str, word: &str) -> String {
+        let answer = &self.recorded_exchange(name)["answer"][word];
         let text = answer.as_str().map(str::to_owned);
         text.unwrap_or_else(|| answer.to_string())
     }
@@ -124,7 +124,7 @@ pub(crate) struct Server {
 
 impl Server {
     /// Starts the single server of a copy.
-    pub(crate) fn alone(store: &Store, address: IpAddr) -> Self {
+    pub(crate) fn start_single(store: &Store, address: IpAddr) -> Self {
         let address = SocketAddr::new(address, 7600);
         let mut command = Command::new(tenure());
         command.args(["serve", "--listen", &address.to_string(), "--data"]);
@@ -148,33 +148,34 @@ impl Server {
     }
 
     /// Waits until it serves.
-    pub(crate) fn ready(mut self) -> Self {
+    pub(crate) fn wait_until_ready(mut self) -> Self {
         wait_until("the server serves", || {
             let ready = Http::connect(self.address, PATIENCE)
-                .and_then(|mut http| http.ask("GET", "/readyz", &[], PATIENCE));
+                .and_then(|mut http| http.request("GET", "/readyz", &[], PATIENCE));
             ready.is_ok_and(|answer| answer.status == 200)
         });
-        assert!(!self.process.is_over(), "{}", self.process.output());
+        assert!(!self.process.has_exited(), "{}", self.process.output());
         self
     }
 
     /// Its output, once it has read its log.
     pub(crate) fn output_of_start(&self) -> String {
         let is_read = |line: &str| line.contains("the log is being checked").then_some(());
-        self.process.line(PATIENCE, "it has read its log", is_read);
+        self.process
+            .wait_for_line(PATIENCE, "it has read its log", is_read);
         self.process.output()
     }
 
     /// Stops the server, as an operator does.
     pub(crate) fn stop(mut self) {
         self.process.signal(Signal::TERM);
-        let status = self.process.end(PATIENCE);
+        let status = self.process.wait_for_exit(PATIENCE);
         assert!(status.success(), "{status}: {}", self.process.output());
     }
 
     /// Sends a request on its own connection.
-    pub(crate) fn ask(&self, method: &str, target: &str, headers: &[(&str, &str)]) -> Response {
-        self.say(method, target, headers, "")
+    pub(crate) fn request(&self, method: &str, target: &str, headers: &[(&str, &str)]) -> Response {
+        self.request_with_body(method, target, headers, "")
     }
 
     /// The address for native clients.
@@ -197,7 +198,7 @@ impl Server {
     }
 
     /// Repeats an earlier request word for word.
-    pub(crate) fn again(&self, told: &Value) -> Response {
+    pub(crate) fn replay(&self, told: &Value) -> Response {
         let word = |name: &str| told[name].as_str().expect("a request is words");
         let headers = told["headers"].as_object().expect("they are listed");
         let headers = headers.iter().filter_map(|(name, value)| {
@@ -205,7 +206,7 @@ impl Server {
             Some((name.as_str(), value))
         });
         let headers: Vec<_> = headers.collect();
-        self.say(word("method"), word("target"), &headers, word("body"))
+        self.request_with_body(word("method"), word("target"), &headers, word("body"))
     }
 
     /// Fills the log until `is_so` holds.
@@ -216,14 +217,21 @@ impl Server {
     /// Sends a request that waits. Its client is connected until the result is dropped.
     pub(crate) fn begin(&self, method: &str, target: &str, headers: &[(&str, &str)]) -> Http {
         let mut http = Http::connect(self.address, PATIENCE).expect("it listens");
-        http.say(method, target, headers, "").expect("it listens");
+        http.send_request(method, target, headers, "")
+            .expect("it listens");
         http
     }
 
-    fn say(&self, method: &str, target: &str, headers: &[(&str, &str)], body: &str) -> Response {
+    fn request_with_body(
+        &self,
+        method: &str,
+        target: &str,
+        headers: &[(&str, &str)],
+        body: &str,
+    ) -> Response {
         let mut http = Http::connect(self.address, PATIENCE).expect("it listens");
-        let said = http.say(method, target, headers, body);
-        let heard = said.and_then(|()| http.hear(Instant::now() + PATIENCE));
+        let said = http.send_request(method, target, headers, body);
+        let heard = said.and_then(|()| http.receive(Instant::now() + PATIENCE));
         heard.unwrap_or_else(|error| panic!("{method} {target}: {error}"))
     }
 }

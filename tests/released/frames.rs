@@ -42,7 +42,7 @@ fn replay(frames: &str) {
             await_item(members.http(1));
         }
         let heard = commands(&bytes_of(heard));
-        let now = ask(members.client(1), name, &bytes_of(said), &heard);
+        let now = exchange(members.client(1), name, &bytes_of(said), &heard);
         // Clients ignore additional commands that they do not know. A list may have more or fewer
         // rows.
         for command in &heard {
@@ -56,7 +56,7 @@ fn replay(frames: &str) {
 fn await_item(server: SocketAddr) {
     wait_until("the item waits for a worker", || {
         let mut http = Http::connect(server, PATIENCE).expect("it listens");
-        let page = http.ask("GET", "/v1/queues/q/items", &[], PATIENCE);
+        let page = http.request("GET", "/v1/queues/q/items", &[], PATIENCE);
         page.expect("it answers").json()["items"][0]["state"] == "waiting"
     });
 }
@@ -77,7 +77,7 @@ fn a_server_of_a_release_is_heard_and_hears() {
 }
 
 /// Sends a request on its own connection, and reads as many commands as the released answer had.
-fn ask(server: SocketAddr, name: &str, said: &[u8], heard: &[Command]) -> Vec<Command> {
+fn exchange(server: SocketAddr, name: &str, said: &[u8], heard: &[Command]) -> Vec<Command> {
     let mut stream = TcpStream::connect(server).expect("it listens");
     stream.write_all(said).expect("it listens");
     let patience = stream.set_read_timeout(Some(PATIENCE));

@@ -1,7 +1,7 @@
 //! A released program can come back until the level rises. After that it serves nothing, whichever
 //! way it comes: on upgraded data, as a peer, or by a join.
 
-use crate::rolling_upgrade::{await_latest_level, fence, ready, start};
+use crate::rolling_upgrade::{await_latest_level, fence, start, wait_until_ready};
 use rustix::process::Signal;
 use std::fs;
 use std::process::Command;
@@ -12,20 +12,25 @@ use tenure_tests::release::Release;
 
 fn stop(members: &mut Members, member: usize) {
     members.signal(member, Signal::TERM);
-    let (code, output) = members.ended(member);
+    let (code, output) = members.wait_for_exit(member);
     assert_eq!(code, Some(0), "{output}");
 }
 
 fn upgrade(members: &mut Members, member: usize) {
     stop(members, member);
     members.start(member);
-    ready(members, member);
+    wait_until_ready(members, member);
 }
 
 /// Starts a released program, and expects that it ends with this code and reason.
-fn is_refused(members: &mut Members, member: usize, release: Release, (code, why): (i32, &str)) {
+fn assert_refused(
+    members: &mut Members,
+    member: usize,
+    release: Release,
+    (code, why): (i32, &str),
+) {
     start(members, member, &release.program());
-    let (ended, output) = members.ended(member);
+    let (ended, output) = members.wait_for_exit(member);
     assert!(output.contains(why), "{release:?}: {output}");
     assert_eq!(ended, Some(code), "{release:?}: {output}");
 }
@@ -36,9 +41,9 @@ const UPGRADED_DATA: (i32, &str) = (70, "superblock version 2");
 fn released_cluster(release: Release) -> (Members, u64) {
     let mut members = Members::new(3);
     (1..=3).for_each(|member| start(&mut members, member, &release.program()));
-    (1..=3).for_each(|member| ready(&members, member));
+    (1..=3).for_each(|member| wait_until_ready(&members, member));
     let mut http = Http::connect(members.http(1), PATIENCE).expect("it listens");
-    let granted = http.ask("POST", "/v1/locks/db?ttl=10m", &[], PATIENCE);
+    let granted = http.request("POST", "/v1/locks/db?ttl=10m", &[], PATIENCE);
     assert_eq!(granted.expect("it answers").status, 200);
     let held = fence(&members, "db");
     (members, held)
@@ -81,10 +86,10 @@ fn a_server_can_step_back_until_the_last_one_is_upgraded() {
             stop(&mut members, member);
             let earlier = releases.iter().filter(|it| it.level() < release.level());
             for earlier in earlier.filter(|_| member == 3) {
-                is_refused(&mut members, member, *earlier, (70, "reads 10"));
+                assert_refused(&mut members, member, *earlier, (70, "reads 10"));
             }
             start(&mut members, member, &release.program());
-            ready(&members, member);
+            wait_until_ready(&members, member);
         }
         assert_eq!(fence(&members, "db"), held);
     }
@@ -99,19 +104,19 @@ fn after_the_rise_no_older_program_serves() {
         let copied = Command::new("cp").arg("-a").args([&data, &image]).status();
         assert!(copied.expect("it runs").success());
         members.start(3);
-        ready(&members, 3);
+        wait_until_ready(&members, 3);
         (1..=2).for_each(|member| upgrade(&mut members, member));
         await_latest_level(&members, 1);
 
         // The other servers need not have applied the rise.
         (1..=3).for_each(|member| members.kill(member));
-        (1..=3).for_each(|member| is_refused(&mut members, member, release, UPGRADED_DATA));
+        (1..=3).for_each(|member| assert_refused(&mut members, member, release, UPGRADED_DATA));
 
         (1..=2).for_each(|member| members.start(member));
-        ready(&members, 1);
+        wait_until_ready(&members, 1);
         fs::remove_dir_all(&data).expect("it exists");
         fs::rename(image, data).expect("it exists");
-        is_refused(&mut members, 3, release, (70, "members refuse server 3"));
+        assert_refused(&mut members, 3, release, (70, "members refuse server 3"));
         assert!(members.output().contains("upgrade the refused server"));
         assert_eq!(fence(&members, "db"), held);
     }
@@ -129,15 +134,15 @@ fn a_new_or_restored_cluster_admits_no_older_program() {
         assert!(saved.expect("it runs").status.success());
         let restored = Members::restored(2, &backup, &old.path().join("token.key"));
 
-        for mut members in [Members::found(2), restored] {
+        for mut members in [Members::bootstrap(2), restored] {
             members.invite(2, &[]);
-            is_refused(&mut members, 2, release, (77, "needs level"));
+            assert_refused(&mut members, 2, release, (77, "needs level"));
             // The invitation was not used up.
             members.start(2);
             await_latest_level(&members, 2);
             for member in 1..=2 {
                 members.kill(member);
-                is_refused(&mut members, member, release, UPGRADED_DATA);
+                assert_refused(&mut members, member, release, UPGRADED_DATA);
             }
         }
     }
@@ -152,15 +157,16 @@ fn a_server_that_joins_an_older_cluster_can_step_back() {
             "[join]\naddresses = [\"{}\"]\ntoken_file = \"1.token\"\n",
             old.http(1)
         );
-        fs::write(new.config_file(1), new.listening(1) + &join).expect("it can be written");
-        fs::write(new.token_file(1), old.operate(&["invite"], &[])).expect("it can be written");
+        fs::write(new.config_file(1), new.listen_config(1) + &join).expect("it can be written");
+        fs::write(new.token_file(1), old.run_member_command(&["invite"], &[]))
+            .expect("it can be written");
         let [from, to] = [&old, &new].map(|members| members.path().join("token.key"));
         fs::copy(from, to).expect("it can be copied");
-        new.start_by(1, &mut new.command(1));
-        ready(&new, 1);
+        new.start_with(1, &mut new.command(1));
+        wait_until_ready(&new, 1);
         stop(&mut new, 1);
         start(&mut new, 1, &release.program());
-        ready(&new, 1);
+        wait_until_ready(&new, 1);
         assert_eq!(fence(&new, "db"), held);
         old.leader(PATIENCE);
     }

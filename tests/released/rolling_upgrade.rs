@@ -31,26 +31,26 @@ fn upgrade_from(released: &Path) {
         start(&mut members, member, released);
     }
     let leader = members.leader(PATIENCE);
-    let mut old_client = holds(&members, released);
+    let mut old_client = spawn_old_holder(&members, released);
     let held = fence(&members, "held");
     let turns = CyclingClient::begin(&members);
-    try_all(&mut members, released);
+    exercise_features(&mut members, released);
     // The leader is upgraded last, so that it first decides for followers of the new version.
     let others = (1..=SERVERS).filter(|member| *member != leader);
     for member in others.chain([leader]) {
         members.signal(member, Signal::TERM);
-        let (code, said) = members.ended(member);
+        let (code, said) = members.wait_for_exit(member);
         assert_eq!(code, Some(0), "{said}");
         members.start(member);
-        ready(&members, member);
+        wait_until_ready(&members, member);
         if member == leader {
             (1..=SERVERS).for_each(|member| await_latest_level(&members, member));
         }
-        try_all(&mut members, released);
+        exercise_features(&mut members, released);
     }
     assert!(turns.end() > 0, "clients had their turns");
     assert_eq!(fence(&members, "held"), held, "the lock was lost");
-    assert!(!old_client.is_over(), "{}", old_client.output());
+    assert!(!old_client.has_exited(), "{}", old_client.output());
 }
 
 pub(crate) fn start(members: &mut Members, member: usize, released: &Path) {
@@ -58,13 +58,13 @@ pub(crate) fn start(members: &mut Members, member: usize, released: &Path) {
     serve
         .args(["serve", "--config"])
         .arg(members.config_file(member));
-    members.start_by(member, &mut serve);
+    members.start_with(member, &mut serve);
 }
 
-pub(crate) fn ready(members: &Members, member: usize) {
+pub(crate) fn wait_until_ready(members: &Members, member: usize) {
     wait_until("it is ready", || {
         let http = Http::connect(members.http(member), PATIENCE);
-        let ready = http.and_then(|mut http| http.ask("GET", "/readyz", &[], PATIENCE));
+        let ready = http.and_then(|mut http| http.request("GET", "/readyz", &[], PATIENCE));
         ready.is_ok_and(|answer| answer.status == 200)
     });
 }
@@ -72,16 +72,16 @@ pub(crate) fn ready(members: &Members, member: usize) {
 pub(crate) fn await_latest_level(members: &Members, member: usize) {
     wait_until("the level rises", || {
         let http = Http::connect(members.http(member), PATIENCE);
-        let status = http.and_then(|mut http| http.ask("GET", "/v1/server", &[], PATIENCE));
+        let status = http.and_then(|mut http| http.request("GET", "/v1/server", &[], PATIENCE));
         status.is_ok_and(|status| status.json()["level"] == Level::LATEST.get())
     });
 }
 
 /// Clients of both versions use every feature at each server, and no server reports a different
 /// state.
-fn try_all(members: &mut Members, released: &Path) {
+fn exercise_features(members: &mut Members, released: &Path) {
     for member in 1..=SERVERS {
-        ready(members, member);
+        wait_until_ready(members, member);
         program::run(members.client(member));
         let one = members.client(member).to_string();
         let ask = |words: &[&str]| {
@@ -117,7 +117,7 @@ fn try_all(members: &mut Members, released: &Path) {
 }
 
 /// A client of the release that holds a lock all the time, and ends if it loses the lock.
-fn holds(members: &Members, released: &Path) -> Process {
+fn spawn_old_holder(members: &Members, released: &Path) -> Process {
     let endpoints: Vec<String> = (1..=SERVERS)
         .map(|member| members.client(member).to_string())
         .collect();
@@ -131,14 +131,14 @@ fn holds(members: &Members, released: &Path) -> Process {
         &endpoints.join(","),
     ]);
     let process = Process::start(lock.args(["--", "sh", "-c", "echo held; exec sleep 3600"]));
-    process.line(PATIENCE, "the lock", |line| (line == "held").then_some(()));
+    process.wait_for_line(PATIENCE, "the lock", |line| (line == "held").then_some(()));
     process
 }
 
 pub(crate) fn fence(members: &Members, lock: &str) -> u64 {
     let target = format!("/v1/locks/{lock}");
     let http = Http::connect(members.http(1), PATIENCE);
-    let shown = http.and_then(|mut http| http.ask("GET", &target, &[], PATIENCE));
+    let shown = http.and_then(|mut http| http.request("GET", &target, &[], PATIENCE));
     let shown = shown.expect("it answers").json();
     let fence = shown["holders"][0]["fence"].as_u64();
     fence.unwrap_or_else(|| panic!("{lock} is held: {shown}"))

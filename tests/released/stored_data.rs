@@ -2,11 +2,11 @@
 //! continue.
 
 use crate::clients;
-use crate::compare::assert_says;
+use crate::compare::assert_includes;
 use crate::fixtures::{Server, Store};
 use serde_json::Value;
 use std::time::Duration;
-use tenure_tests::loopback::own_address;
+use tenure_tests::loopback::private_address;
 use tenure_tests::release::Release;
 
 /// Locks that become free soon after a start, and for how long they are held at least: one of a
@@ -26,9 +26,9 @@ fn a_log_alone_opens() {
 #[test]
 fn only_the_first_start_warns_that_the_end_of_the_log_is_unknown() {
     for release in Release::all() {
-        let (store, address) = (Store::of(release, "log"), own_address());
+        let (store, address) = (Store::from_release(release, "log"), private_address());
         for is_first in [true, false] {
-            let server = Server::alone(&store, address).ready();
+            let server = Server::start_single(&store, address).wait_until_ready();
             let output = server.output_of_start();
             assert_eq!(output.contains("log-end is missing"), is_first, "{output}");
             server.stop();
@@ -46,8 +46,8 @@ fn a_snapshot_and_the_log_behind_it_open() {
 #[test]
 fn the_state_goes_on_from_a_snapshot_of_today() {
     let last = Release::all().pop().expect("there is a release");
-    let (store, address) = (Store::of(last, "snapshot"), own_address());
-    let server = Server::alone(&store, address).ready();
+    let (store, address) = (Store::from_release(last, "snapshot"), private_address());
+    let server = Server::start_single(&store, address).wait_until_ready();
     let old = store.snapshots();
     // A claim whose client is disconnected ends after 30 s, and filling the log can take longer.
     let claim = "/v1/locks/leased?holder=dan&wait=24h";
@@ -55,10 +55,10 @@ fn the_state_goes_on_from_a_snapshot_of_today() {
     server.fill_log(|| store.snapshots() != old);
     server.stop();
     drop(waiter);
-    let server = Server::alone(&store, address).ready();
-    look(&store, &server);
-    clients::prove(&store, &server);
-    clients::take_turns(&store, &server);
+    let server = Server::start_single(&store, address).wait_until_ready();
+    assert_views_unchanged(&store, &server);
+    clients::check_credentials(&store, &server);
+    clients::check_queue_order(&store, &server);
     server.stop();
 }
 
@@ -70,68 +70,68 @@ fn three_members_open() {
 }
 
 fn three_open_whole(release: Release) {
-    let (_addresses, store) = Store::three_of(release);
+    let (_addresses, store) = Store::three_from_release(release);
     let start = || [1, 2, 3].map(|member| Server::member(&store, member));
-    let servers = start().map(Server::ready);
+    let servers = start().map(Server::wait_until_ready);
     for server in &servers {
-        look(&store, server);
+        assert_views_unchanged(&store, server);
     }
     clients::retry(&store, &servers[1]);
-    clients::prove(&store, &servers[2]);
+    clients::check_credentials(&store, &servers[2]);
     let before = locks(&servers[0]);
     for server in servers {
         server.stop();
     }
-    let servers = start().map(Server::ready);
+    let servers = start().map(Server::wait_until_ready);
     for server in &servers {
-        assert_says("locks", &before, &locks(server));
+        assert_includes("locks", &before, &locks(server));
     }
-    clients::take_turns(&store, &servers[0]);
+    clients::check_queue_order(&store, &servers[0]);
     for server in servers {
         server.stop();
     }
 }
 
 fn opens_whole(release: Release, name: &str) {
-    let (store, address) = (Store::of(release, name), own_address());
-    let server = Server::alone(&store, address).ready();
-    look(&store, &server);
+    let (store, address) = (Store::from_release(release, name), private_address());
+    let server = Server::start_single(&store, address).wait_until_ready();
+    assert_views_unchanged(&store, &server);
     clients::retry(&store, &server);
-    clients::prove(&store, &server);
+    clients::check_credentials(&store, &server);
     let before = locks(&server);
     server.stop();
-    let server = Server::alone(&store, address).ready();
-    assert_says("locks", &before, &locks(&server));
-    clients::take_turns(&store, &server);
+    let server = Server::start_single(&store, address).wait_until_ready();
+    assert_includes("locks", &before, &locks(&server));
+    clients::check_queue_order(&store, &server);
     server.stop();
 }
 
 /// Checks that everything is as it was when the data was written.
-fn look(store: &Store, server: &Server) {
-    for (target, old) in store.looks() {
+fn assert_views_unchanged(store: &Store, server: &Server) {
+    for (target, old) in store.recorded_views() {
         let mut old = old.clone();
         let mut new = if target.starts_with('/') {
-            server.ask("GET", target, &[]).json()
+            server.request("GET", target, &[]).json()
         } else {
             server.printed(target)
         };
         let age = store.age();
         for looked in [&mut old, &mut new] {
-            forget(looked, |least| age > least);
+            remove_expirable(looked, |least| age > least);
         }
-        assert_says(target, &old, &new);
+        assert_includes(target, &old, &new);
     }
 }
 
 /// The static locks.
 fn locks(server: &Server) -> Value {
-    let mut locks = server.ask("GET", "/v1/locks?limit=1000", &[]).json();
-    forget(&mut locks, |_| true);
+    let mut locks = server.request("GET", "/v1/locks?limit=1000", &[]).json();
+    remove_expirable(&mut locks, |_| true);
     locks
 }
 
 /// Removes the locks that may be free by now from a list, and from the configuration their count.
-fn forget(looked: &mut Value, may_be_free: impl Fn(Duration) -> bool) {
+fn remove_expirable(looked: &mut Value, may_be_free: impl Fn(Duration) -> bool) {
     if let Some(count) = looked.pointer_mut("/zones/0/used/locks")
         && SOON_FREE.iter().any(|(_, least)| may_be_free(*least))
     {

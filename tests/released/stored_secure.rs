@@ -1,7 +1,7 @@
 //! The secure cluster of a release opens, and its backup is restored: users, API keys, the
 //! authority, limits and items are there, for clients of this version and of the release.
 
-use crate::compare::assert_says;
+use crate::compare::assert_includes;
 use crate::fixtures::Store;
 use serde_json::Value;
 use std::net::IpAddr;
@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 use tenure_tests::binary::tenure;
 use tenure_tests::members::wait_until;
-use tenure_tests::network::{in_own_network, own_machine};
+use tenure_tests::network::{add_remote_address, in_network_namespace};
 use tenure_tests::process::Process;
 use tenure_tests::release::Release;
 use tenure_tests::skip::can_run;
@@ -19,20 +19,20 @@ const SECURE_FROM_LEVEL: u8 = 2;
 
 #[test]
 fn a_secure_cluster_opens() {
-    in_own_network("stored_secure::a_secure_cluster_opens", || {
-        let address = own_machine();
+    in_network_namespace("stored_secure::a_secure_cluster_opens", || {
+        let address = add_remote_address();
         for release in secure(Release::all()) {
-            Cluster::open(release, address).serves(tenure());
+            Cluster::open(release, address).check_with_client(tenure());
         }
     });
 }
 
 #[test]
 fn a_backup_is_restored() {
-    in_own_network("stored_secure::a_backup_is_restored", || {
-        let address = own_machine();
+    in_network_namespace("stored_secure::a_backup_is_restored", || {
+        let address = add_remote_address();
         for release in secure(Release::all()) {
-            Cluster::restore(release, address).serves(tenure());
+            Cluster::restore(release, address).check_with_client(tenure());
         }
     });
 }
@@ -44,10 +44,10 @@ fn a_released_client_goes_on_with_its_keys() {
         return;
     }
     let name = "stored_secure::a_released_client_goes_on_with_its_keys";
-    in_own_network(name, || {
-        let address = own_machine();
+    in_network_namespace(name, || {
+        let address = add_remote_address();
         for release in secure(Release::built()) {
-            Cluster::open(release, address).serves(&release.program());
+            Cluster::open(release, address).check_with_client(&release.program());
         }
     });
 }
@@ -86,7 +86,7 @@ impl Cluster {
     fn unpack(release: Release, address: IpAddr) -> Self {
         Self {
             servers: Vec::new(),
-            store: Store::of(release, "secure"),
+            store: Store::from_release(release, "secure"),
             address,
         }
     }
@@ -104,24 +104,24 @@ impl Cluster {
     }
 
     /// Checks everything with this program as the client.
-    fn serves(&self, client: &Path) {
+    fn check_with_client(&self, client: &Path) {
         self.wait_until_ready();
         let user = |key| User {
             cluster: self,
             client,
             key,
         };
-        for (command, old) in self.store.looks() {
+        for (command, old) in self.store.recorded_views() {
             let new = user("admin").rows(command);
-            assert_says(command, old, &new);
+            assert_includes(command, old, &new);
         }
         for key in ["removed", "replaced"] {
-            user(key).is_refused("ls", "unauthenticated");
+            user(key).assert_refused("ls", "unauthenticated");
         }
         let (ci, worker) = (user("ci"), user("worker"));
-        ci.is_refused("acquire billing/7", "forbidden");
+        ci.assert_refused("acquire billing/7", "forbidden");
         ci.succeeds("acquire deploy/second --ttl 1h");
-        ci.is_refused("acquire deploy/third", "quota");
+        ci.assert_refused("acquire deploy/third", "quota");
         let token = |lock| self.store.secret("tokens", lock);
         ci.succeeds(&format!(
             "renew deploy/prod --token {}",
@@ -130,11 +130,11 @@ impl Cluster {
         user("till").succeeds("acquire other --zone shop");
 
         let limited = "acquire next --limits repo=\"web\" --ttl 1h";
-        worker.is_refused(limited, "per-repo/web");
+        worker.assert_refused(limited, "per-repo/web");
         worker.succeeds(&format!("release build --token {}", token("build")));
         worker.succeeds(limited);
         let fence = |rows: &Value| rows[0]["holders"][0]["fence"].as_u64();
-        let before = fence(&self.store.looks()["ls"]).expect("the first lock is held");
+        let before = fence(&self.store.recorded_views()["ls"]).expect("the first lock is held");
         assert!(fence(&worker.rows("show next")) > Some(before));
         for data in ["first", "second"] {
             assert_eq!(worker.succeeds("work jobs --once --wait 20s -- cat"), data);
@@ -177,7 +177,7 @@ impl User<'_> {
         String::from_utf8(output.stdout).expect("it is text")
     }
 
-    fn is_refused(&self, line: &str, reason: &str) {
+    fn assert_refused(&self, line: &str, reason: &str) {
         let output = self.run(line);
         let has_reason = String::from_utf8_lossy(&output.stderr).contains(reason);
         let is_refused = !output.status.success() && has_reason;

@@ -28,7 +28,7 @@ pub(crate) trait World {
 
     /// Lets agreed time pass, at once in memory. With a real server time passes by itself, while
     /// the case awaits the result.
-    fn pass(&self, time: Duration);
+    fn advance(&self, time: Duration);
 
     /// The name of a new lock.
     fn name(&self) -> String {
@@ -75,7 +75,7 @@ impl World for Simulated {
         self.locks.clone().proved_by(key)
     }
 
-    fn pass(&self, time: Duration) {
+    fn advance(&self, time: Duration) {
         self.locks.advance(time);
     }
 }
@@ -156,5 +156,5 @@ impl<S: LockService + Clone> World for Cluster<S> {
         (self.connect)(Some(key))
     }
 
-    fn pass(&self, _time: Duration) {}
+    fn advance(&self, _time: Duration) {}
 }

@@ -21,7 +21,7 @@ fn key_of(claim: &Claim) -> Key {
 }
 
 /// Awaits `main`, and polls `other` meanwhile.
-async fn beside<T>(other: &mut (impl Future + Unpin), main: impl Future<Output = T>) -> T {
+async fn await_polling<T>(other: &mut (impl Future + Unpin), main: impl Future<Output = T>) -> T {
     let mut main = pin!(main);
     poll_fn(|context| {
         if let Poll::Ready(done) = main.as_mut().poll(context) {
@@ -61,7 +61,7 @@ pub(crate) async fn both<A, B>(
 }
 
 /// Returns the lock when `count` clients wait for it.
-async fn once_waiting(locks: &impl LockService, key: &Key, count: u64) -> Lock {
+async fn wait_for_waiters(locks: &impl LockService, key: &Key, count: u64) -> Lock {
     let mut seen = locks.query(key).await.expect("it is answered");
     while seen.waiting != count {
         seen = locks.watch(key, &seen).await.expect("it is answered");
@@ -70,7 +70,7 @@ async fn once_waiting(locks: &impl LockService, key: &Key, count: u64) -> Lock {
 }
 
 /// Returns when the lock is free.
-async fn once_free(locks: &impl LockService, key: &Key) {
+async fn wait_until_free(locks: &impl LockService, key: &Key) {
     let mut seen = locks.query(key).await.expect("it is answered");
     while !seen.holders.is_empty() {
         seen = locks.watch(key, &seen).await.expect("it is answered");
@@ -174,17 +174,19 @@ pub(crate) async fn waiters_are_served_in_order(world: impl World) {
         .await
         .expect("it is free");
     let mut second = pin!(locks.acquire(claim.clone().holder("bob").wait(LONG)));
-    beside(&mut second, once_waiting(locks, &key, 1)).await;
+    await_polling(&mut second, wait_for_waiters(locks, &key, 1)).await;
     let mut third = pin!(locks.acquire(claim.holder("cy").wait(LONG)));
-    let lock = beside(
+    let lock = await_polling(
         &mut third,
-        beside(&mut second, once_waiting(locks, &key, 2)),
+        await_polling(&mut second, wait_for_waiters(locks, &key, 2)),
     )
     .await;
     let waiting: Vec<&str> = lock.waiters.iter().map(|waiter| &*waiter.name).collect();
     assert_eq!((names(&lock), waiting), (vec!["ann"], vec!["bob", "cy"]));
     assert!(!locks.release(&first).await.expect("it is answered"));
-    let second = beside(&mut third, second).await.expect("its turn has come");
+    let second = await_polling(&mut third, second)
+        .await
+        .expect("its turn has come");
     let lock = locks.query(&key).await.expect("it is answered");
     assert_eq!((names(&lock), lock.waiting), (vec!["bob"], 1));
     assert!(!locks.release(&second).await.expect("it is answered"));
@@ -200,8 +202,8 @@ pub(crate) async fn a_wait_that_times_out_names_the_last_holder(world: impl Worl
         .await
         .expect("it is free");
     let mut second = pin!(locks.acquire(claim.wait(SHORT)));
-    beside(&mut second, once_waiting(locks, &key, 1)).await;
-    world.pass(SHORT);
+    await_polling(&mut second, wait_for_waiters(locks, &key, 1)).await;
+    world.advance(SHORT);
     let refused = second.await.expect_err("the wait ended");
     let Error::Held { by, waited } = refused else {
         panic!("{refused:?}");
@@ -216,11 +218,11 @@ pub(crate) async fn a_client_that_gives_up_leaves_the_queue(world: impl World) {
     let held = locks.acquire(claim.clone()).await.expect("it is free");
     {
         let mut second = Box::pin(locks.acquire(claim.clone().wait(SHORT)));
-        beside(&mut second, once_waiting(locks, &key, 1)).await;
+        await_polling(&mut second, wait_for_waiters(locks, &key, 1)).await;
     }
     // Over HTTP the request's key keeps its queue entry until the wait ends.
-    world.pass(SHORT);
-    once_waiting(locks, &key, 0).await;
+    world.advance(SHORT);
+    wait_for_waiters(locks, &key, 0).await;
     assert!(!locks.release(&held).await.expect("it is answered"));
     locks.acquire(claim).await.expect("it is free");
 }
@@ -307,8 +309,8 @@ pub(crate) async fn what_is_not_renewed_expires(world: impl World) {
         .acquire(claim.clone().ttl(SHORT))
         .await
         .expect("it is free");
-    world.pass(SHORT);
-    once_free(locks, held.key()).await;
+    world.advance(SHORT);
+    wait_until_free(locks, held.key()).await;
     assert_eq!(locks.renew(&held, None).await, Err(Error::NotHeld));
     assert!(
         locks.release(&held).await.expect("it is answered"),
@@ -330,8 +332,8 @@ pub(crate) async fn fences_rise(world: impl World) {
         .acquire(claim.clone().ttl(SHORT))
         .await
         .expect("it is free");
-    world.pass(SHORT);
-    once_free(locks, held.key()).await;
+    world.advance(SHORT);
+    wait_until_free(locks, held.key()).await;
     let next = locks.acquire(claim).await.expect("it is free again");
     assert!(
         next.fence() > held.fence() && held.fence() > last,
@@ -345,13 +347,13 @@ pub(crate) async fn a_watch_sees_each_change(world: impl World) {
     let free = Lock::default();
     // The watch begins before the change, and ends with it.
     let mut watch = Box::pin(locks.watch(&key, &free));
-    let held = beside(&mut watch, locks.acquire(claim.clone().holder("ann"))).await;
+    let held = await_polling(&mut watch, locks.acquire(claim.clone().holder("ann"))).await;
     let held = held.expect("it is free");
     let granted = watch.await.expect("it is answered");
     assert_eq!((names(&granted), granted.waiting), (vec!["ann"], 0));
 
     let mut second = pin!(locks.acquire(claim.holder("bob").ttl(SHORT).wait(LONG)));
-    let queued = beside(&mut second, locks.watch(&key, &granted)).await;
+    let queued = await_polling(&mut second, locks.watch(&key, &granted)).await;
     let queued = queued.expect("it is answered");
     assert_eq!((names(&queued), queued.waiting), (vec!["ann"], 1));
 
@@ -363,7 +365,7 @@ pub(crate) async fn a_watch_sees_each_change(world: impl World) {
     }
     assert_eq!(passed.waiting, 0);
 
-    world.pass(SHORT);
+    world.advance(SHORT);
     let expired = locks.watch(&key, &passed).await.expect("it is answered");
     assert_eq!(expired, free);
 }

@@ -14,8 +14,8 @@ fn files<W: World>(world: &W, ttl: Duration) -> Files<W::Service> {
 }
 
 /// Returns when the holder has lost the lock of the file.
-async fn once_over<W: World>(world: &W, file: &str) {
-    world.pass(SHORT);
+async fn wait_until_lost<W: World>(world: &W, file: &str) {
+    world.advance(SHORT);
     let key = Key::from_path(&format!("files/{file}")).expect("it is short");
     let mut seen = world.locks().query(&key).await.expect("it is answered");
     while !seen.holders.is_empty() {
@@ -102,7 +102,7 @@ pub(crate) async fn a_late_writer_is_refused_by_its_older_fence(world: impl Worl
         .await
         .expect("it is free");
     // Ann's machine pauses. Her lock expires, and Bob writes.
-    once_over(&world, &file).await;
+    wait_until_lost(&world, &file).await;
     assert_eq!(files.write(&file, late, b"ann").await, Err(Refused::Over));
     let bob = open(&files, &file).await;
     assert_eq!(files.store().write(&file, bob.fence, b"bob"), Ok(()));

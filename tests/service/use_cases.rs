@@ -124,7 +124,7 @@ pub(crate) async fn a_static_lock_stays_while_its_holder_is_disconnected(world: 
         let held = connection.acquire(claim.clone()).await.expect("it is free");
         (held.key().clone(), held.token().to_string())
     };
-    world.pass(LONG * 60 * 24 * 365);
+    world.advance(LONG * 60 * 24 * 365);
     let refused = world.locks().acquire(claim).await;
     assert!(matches!(refused, Err(Error::Held { .. })), "{refused:?}");
 

@@ -58,7 +58,7 @@ impl Balancer {
     }
 
     /// The server of each connection so far, in order.
-    pub fn handed(&self) -> Vec<SocketAddr> {
+    pub fn chosen_servers(&self) -> Vec<SocketAddr> {
         self.shared.open().handed.clone()
     }
 }

@@ -28,11 +28,11 @@ pub fn fill(address: SocketAddr, held: &str, is_so: impl Fn() -> bool) {
     while !is_so() {
         assert!(Instant::now() < until, "no snapshot was made");
         for client in &mut clients {
-            let said = client.say("POST", "/v1/locks", &json, &body);
+            let said = client.send_request("POST", "/v1/locks", &json, &body);
             said.expect("it listens");
         }
         for client in &mut clients {
-            let answer = client.hear(until).expect("it answers");
+            let answer = client.receive(until).expect("it answers");
             assert_eq!(answer.status, 423, "{answer:?}");
         }
     }

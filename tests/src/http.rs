@@ -63,7 +63,7 @@ impl Http {
     /// # Errors
     ///
     /// The connection can't be used any more, since an answer may still be on its way.
-    pub fn ask(
+    pub fn request(
         &mut self,
         method: &str,
         target: &str,
@@ -71,8 +71,8 @@ impl Http {
         patience: Duration,
     ) -> io::Result<Response> {
         let until = Instant::now() + patience;
-        self.say(method, target, headers, "")?;
-        self.hear(until)
+        self.send_request(method, target, headers, "")?;
+        self.receive(until)
     }
 
     /// Sends a request without waiting for the answer.
@@ -80,7 +80,7 @@ impl Http {
     /// # Errors
     ///
     /// The connection is broken.
-    pub fn say(
+    pub fn send_request(
         &mut self,
         method: &str,
         target: &str,
@@ -103,7 +103,7 @@ impl Http {
     /// # Errors
     ///
     /// The connection is broken.
-    pub fn send(&mut self, bytes: &[u8]) -> io::Result<()> {
+    pub fn send_raw(&mut self, bytes: &[u8]) -> io::Result<()> {
         self.stream.write_all(bytes)
     }
 
@@ -121,12 +121,12 @@ impl Http {
     /// # Errors
     ///
     /// No answer came in time, the connection ended, or the answer is invalid.
-    pub fn hear(&mut self, until: Instant) -> io::Result<Response> {
+    pub fn receive(&mut self, until: Instant) -> io::Result<Response> {
         let head_end = loop {
             if let Some(at) = self.inbox.windows(4).position(|four| four == b"\r\n\r\n") {
                 break at + 4;
             }
-            self.more(until)?;
+            self.read_more(until)?;
         };
         let head = String::from_utf8_lossy(&self.inbox[..head_end]).into_owned();
         let status = head.split(' ').nth(1).and_then(|word| word.parse().ok());
@@ -139,7 +139,7 @@ impl Http {
         let length = response.header("content-length");
         let length: usize = length.and_then(|word| word.parse().ok()).unwrap_or(0);
         while self.inbox.len() < head_end + length {
-            self.more(until)?;
+            self.read_more(until)?;
         }
         let body = &self.inbox[head_end..head_end + length];
         response.body = String::from_utf8_lossy(body).into_owned();
@@ -152,15 +152,15 @@ impl Http {
     /// # Errors
     ///
     /// The text did not come in time, or the connection ended.
-    pub fn hear_of(&mut self, wanted: &str, until: Instant) -> io::Result<()> {
+    pub fn receive_until(&mut self, wanted: &str, until: Instant) -> io::Result<()> {
         while !String::from_utf8_lossy(&self.inbox).contains(wanted) {
-            self.more(until)?;
+            self.read_more(until)?;
         }
         self.inbox.clear();
         Ok(())
     }
 
-    fn more(&mut self, until: Instant) -> io::Result<()> {
+    fn read_more(&mut self, until: Instant) -> io::Result<()> {
         let left = until.saturating_duration_since(Instant::now());
         if left.is_zero() {
             return Err(ErrorKind::TimedOut.into());

@@ -22,7 +22,7 @@ static NEXT: AtomicU8 = AtomicU8::new(1);
 /// # Panics
 ///
 /// There is no loopback interface.
-pub fn own_address() -> IpAddr {
+pub fn private_address() -> IpAddr {
     let [_, _, high, low] = std::process::id().to_be_bytes();
     loop {
         let last = NEXT.fetch_add(1, Ordering::Relaxed);

@@ -1,7 +1,7 @@
 //! A cluster of real servers, each with its configuration file and data directory.
 
 use crate::binary::tenure;
-use crate::loopback::own_address;
+use crate::loopback::private_address;
 use crate::native::Native;
 use crate::network::Network;
 use crate::process::Process;
@@ -76,7 +76,7 @@ impl Members {
     ///
     /// The files can't be written.
     pub fn new(count: usize) -> Self {
-        Self::at_addresses(vec![own_address(); count], None)
+        Self::at_addresses(vec![private_address(); count], None)
     }
 
     /// Writes the files of `count` servers in a network whose connections can be cut.
@@ -120,11 +120,11 @@ impl Members {
     /// # Panics
     ///
     /// The files can't be written, or the server does not lead.
-    pub fn found(count: usize) -> Self {
-        Self::new(count).founded_by(&["--bootstrap".as_ref()])
+    pub fn bootstrap(count: usize) -> Self {
+        Self::new(count).bootstrap_with(&["--bootstrap".as_ref()])
     }
 
-    /// Like [`Members::found`], from a backup and with a copy of this token key.
+    /// Like [`Members::bootstrap`], from a backup and with a copy of this token key.
     ///
     /// # Panics
     ///
@@ -132,13 +132,13 @@ impl Members {
     pub fn restored(count: usize, backup: &Path, token_key: &Path) -> Self {
         let members = Self::new(count);
         fs::copy(token_key, members.path().join("token.key")).expect("the key can be copied");
-        members.founded_by(&["--restore".as_ref(), backup.as_ref()])
+        members.bootstrap_with(&["--restore".as_ref(), backup.as_ref()])
     }
 
-    fn founded_by(self, arguments: &[&OsStr]) -> Self {
+    fn bootstrap_with(self, arguments: &[&OsStr]) -> Self {
         let (count, mut members) = (self.running.len(), self);
         for member in 1..=count {
-            let mut text = members.listening(member);
+            let mut text = members.listen_config(member);
             if member > 1 {
                 let addresses: Vec<String> = (1..=count)
                     .filter(|other| *other != member)
@@ -153,13 +153,13 @@ impl Members {
             fs::write(members.config_file(member), text).expect("the file can be written");
         }
         let mut first = members.command(1);
-        members.start_by(1, first.args(arguments));
+        members.start_with(1, first.args(arguments));
         members.leader(PATIENCE);
         members
     }
 
     /// A configuration with the addresses of a member, but without its number.
-    pub fn listening(&self, member: usize) -> String {
+    pub fn listen_config(&self, member: usize) -> String {
         let (peer, client, http) = (self.peer(member), self.client(member), self.http(member));
         format!(
             "data = \"data-{member}\"\ntoken_key = \"token.key\"\n[listen]\npeer = \"{peer}\"\n\
@@ -178,7 +178,7 @@ impl Members {
     ///
     /// The command fails.
     pub fn invite(&self, member: usize, how: &[&str]) {
-        let secret = self.operate(&["invite"], how);
+        let secret = self.run_member_command(&["invite"], how);
         fs::write(self.token_file(member), secret).expect("the file can be written");
     }
 
@@ -187,8 +187,8 @@ impl Members {
     /// # Panics
     ///
     /// The command fails.
-    pub fn operate(&self, verb: &[&str], words: &[&str]) -> String {
-        let output = self.operated(verb, words);
+    pub fn run_member_command(&self, verb: &[&str], words: &[&str]) -> String {
+        let output = self.try_member_command(verb, words);
         let errors = String::from_utf8_lossy(&output.stderr);
         assert!(output.status.success(), "{verb:?}: {errors}");
         String::from_utf8_lossy(&output.stdout).into_owned()
@@ -199,7 +199,7 @@ impl Members {
     /// # Panics
     ///
     /// The command can't be started.
-    pub fn operated(&self, verb: &[&str], words: &[&str]) -> Output {
+    pub fn try_member_command(&self, verb: &[&str], words: &[&str]) -> Output {
         let running = (1..).zip(&self.running);
         let running = running.filter(|(_, process)| process.is_some());
         let endpoints: Vec<String> = running
@@ -226,8 +226,8 @@ impl Members {
              token_key = \"token.key\"\n[members]\n"
         );
         for other in 1..=self.running.len() {
-            let (peer, client) = (self.at(other, 2), self.at(other, 1));
-            let http = self.at(other, 0);
+            let (peer, client) = (self.address(other, 2), self.address(other, 1));
+            let http = self.address(other, 0);
             writeln!(
                 text,
                 "{other} = {{ peer = \"{peer}\", client = \"{client}\", http = \"{http}\" }}"
@@ -249,17 +249,17 @@ impl Members {
 
     /// The address of a member for HTTP clients.
     pub fn http(&self, member: usize) -> SocketAddr {
-        self.at(member, 0)
+        self.address(member, 0)
     }
 
     /// The address of a member for native clients.
     pub fn client(&self, member: usize) -> SocketAddr {
-        self.at(member, 1)
+        self.address(member, 1)
     }
 
     /// The address of a member for other servers.
     pub fn peer(&self, member: usize) -> SocketAddr {
-        self.at(member, 2)
+        self.address(member, 2)
     }
 
     /// The network of the members.
@@ -271,7 +271,7 @@ impl Members {
         self.network.as_ref().expect("they were put in a network")
     }
 
-    fn at(&self, member: usize, kind: u16) -> SocketAddr {
+    fn address(&self, member: usize, kind: u16) -> SocketAddr {
         // Configurations may also name servers that do not exist.
         let own = self.addresses.get(member - 1);
         let address = *own.unwrap_or(&self.addresses[0]);
@@ -280,7 +280,7 @@ impl Members {
     }
 
     /// Gives a stopped member other addresses. Its configuration file stays the same.
-    pub fn moves(&mut self, member: usize) {
+    pub fn change_addresses(&mut self, member: usize) {
         let port = &mut self.ports[member - 1];
         *port = if *port < MOVES_BELOW {
             *port + 1000
@@ -313,7 +313,7 @@ impl Members {
         if self.running.len() == 1 && !self.data(member).join("superblock").exists() {
             command.arg("--bootstrap");
         }
-        self.start_by(member, &mut command);
+        self.start_with(member, &mut command);
     }
 
     /// Starts a member with a command that ends up running [`Members::command`].
@@ -321,7 +321,7 @@ impl Members {
     /// # Panics
     ///
     /// The member already runs.
-    pub fn start_by(&mut self, member: usize, command: &mut Command) {
+    pub fn start_with(&mut self, member: usize, command: &mut Command) {
         let process = Process::start(command);
         let old = self.running[member - 1].replace(process);
         assert!(old.is_none(), "member {member} runs already");
@@ -350,9 +350,9 @@ impl Members {
     /// # Panics
     ///
     /// The member does not end in time.
-    pub fn ended(&mut self, member: usize) -> (Option<i32>, String) {
+    pub fn wait_for_exit(&mut self, member: usize) -> (Option<i32>, String) {
         let process = self.process(member);
-        let code = process.end(PATIENCE).code();
+        let code = process.wait_for_exit(PATIENCE).code();
         let output = process.output();
         self.running[member - 1] = None;
         (code, output)
@@ -373,7 +373,7 @@ impl Members {
     pub fn state(&self, member: usize, patience: Duration) -> Option<State> {
         let mut native = Native::connect(self.client(member), patience).ok()?;
         let id = RequestId::new(1);
-        let answered = native.ask(id, &RetryIdentity::None, &ClientRequest::Servers, patience);
+        let answered = native.request(id, &RetryIdentity::None, &ClientRequest::Servers, patience);
         let Ok(ServerMessage::Servers {
             servers,
             applied,
@@ -397,7 +397,7 @@ impl Members {
     ///
     /// No member leads in time.
     pub fn leader(&mut self, patience: Duration) -> usize {
-        self.leader_but(0, patience)
+        self.leader_except(0, patience)
     }
 
     /// Like [`Members::leader`], but ignores the member `not`.
@@ -405,14 +405,14 @@ impl Members {
     /// # Panics
     ///
     /// No other member leads in time, or a server ended by itself.
-    pub fn leader_but(&mut self, not: usize, patience: Duration) -> usize {
+    pub fn leader_except(&mut self, not: usize, patience: Duration) -> usize {
         let until = Instant::now() + patience;
         loop {
             for member in 1..=self.running.len() {
                 let Some(process) = self.running[member - 1].as_mut() else {
                     continue;
                 };
-                let said = process.is_over().then(|| process.output());
+                let said = process.has_exited().then(|| process.output());
                 assert!(said.is_none(), "member {member} ended: {said:?}");
                 let patience = Duration::from_millis(500);
                 if member == not {

@@ -48,7 +48,7 @@ impl Native {
             cluster: ClusterId::default(),
             server: NodeId::new(0),
         };
-        let heard = native.hear(until)?;
+        let heard = native.receive(until)?;
         let ServerMessage::Hello {
             cluster, server, ..
         } = heard.message
@@ -81,7 +81,7 @@ impl Native {
     /// # Errors
     ///
     /// The connection can't be used any more, since an answer may still be on its way.
-    pub fn ask(
+    pub fn request(
         &mut self,
         id: RequestId,
         client: &RetryIdentity,
@@ -89,10 +89,10 @@ impl Native {
         patience: Duration,
     ) -> io::Result<Answers> {
         let until = Instant::now() + patience;
-        self.say(id, client, ask)?;
+        self.send_request(id, client, ask)?;
         let mut queued = None;
         loop {
-            let heard = self.hear(until)?;
+            let heard = self.receive(until)?;
             if heard.id != id {
                 return Err(io::Error::other(format!("not asked for: {heard:?}")));
             }
@@ -111,7 +111,7 @@ impl Native {
     /// # Errors
     ///
     /// The connection is broken.
-    pub fn say(
+    pub fn send_request(
         &mut self,
         id: RequestId,
         client: &RetryIdentity,
@@ -131,7 +131,7 @@ impl Native {
     ) -> io::Result<()> {
         let mut out = BytesMut::new();
         for (id, client, ask) in requests {
-            self.caller.ask(id, client, ask, &mut out);
+            self.caller.write_request(id, client, ask, &mut out);
         }
         self.stream.write_all(&out)
     }
@@ -143,9 +143,9 @@ impl Native {
     /// The connection is broken, or the next message within `patience` is not that answer.
     pub fn ping(&mut self, patience: Duration) -> io::Result<()> {
         let mut out = BytesMut::new();
-        self.caller.ping(RequestId::new(1), &mut out);
+        self.caller.write_ping(RequestId::new(1), &mut out);
         self.stream.write_all(&out)?;
-        match self.hear(Instant::now() + patience)?.message {
+        match self.receive(Instant::now() + patience)?.message {
             ServerMessage::Pong => Ok(()),
             other => Err(io::Error::other(format!("not asked for: {other:?}"))),
         }
@@ -156,7 +156,7 @@ impl Native {
     /// # Errors
     ///
     /// The connection is broken.
-    pub fn send(&mut self, bytes: &[u8]) -> io::Result<()> {
+    pub fn send_raw(&mut self, bytes: &[u8]) -> io::Result<()> {
         self.stream.write_all(bytes)
     }
 
@@ -176,9 +176,10 @@ impl Native {
     /// The connection is broken, or there is no answer within `patience`.
     pub fn hello(&mut self, cluster: ClusterId, patience: Duration) -> io::Result<ServerMessage> {
         let mut out = BytesMut::new();
-        self.caller.hello(RequestId::new(1), cluster, &mut out);
+        self.caller
+            .write_hello(RequestId::new(1), cluster, &mut out);
         self.stream.write_all(&out)?;
-        self.hear(Instant::now() + patience)
+        self.receive(Instant::now() + patience)
             .map(|heard| heard.message)
     }
 
@@ -187,9 +188,9 @@ impl Native {
     /// # Errors
     ///
     /// No message came in time, the connection ended, or the message is invalid.
-    pub fn hear(&mut self, until: Instant) -> io::Result<Response> {
+    pub fn receive(&mut self, until: Instant) -> io::Result<Response> {
         loop {
-            let read = self.caller.read(&mut self.inbox);
+            let read = self.caller.read_response(&mut self.inbox);
             if let Some(heard) = read.map_err(io::Error::other)? {
                 return Ok(heard);
             }

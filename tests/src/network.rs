@@ -19,7 +19,7 @@ const LOCALNET: &str = "/proc/sys/net/ipv4/conf/all/route_localnet";
 const SWITCH: &str = "switch";
 /// A hardware address that no server has.
 const UNUSED_MAC: &str = "02:00:00:00:00:00";
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The switch, and a process in the namespace of each server.
 #[derive(Debug)]
@@ -34,7 +34,7 @@ pub struct Network {
 ///
 /// The test fails in the namespace, or the machine allows no such namespaces and the test is not
 /// skipped.
-pub fn in_own_network(name: &str, body: impl FnOnce()) {
+pub fn in_network_namespace(name: &str, body: impl FnOnce()) {
     if std::env::var_os(INSIDE).is_some() {
         return body();
     }
@@ -56,7 +56,7 @@ pub fn in_own_network(name: &str, body: impl FnOnce()) {
         .arg(test)
         .args(["--exact", name, "--nocapture"]);
     let mut again = Process::start(command.env(INSIDE, "yes"));
-    let passed = again.end(PATIENCE * 5).success();
+    let passed = again.wait_for_exit(TIMEOUT * 5).success();
     let said = again.output();
     println!("{said}");
     assert!(
@@ -65,12 +65,12 @@ pub fn in_own_network(name: &str, body: impl FnOnce()) {
     );
 }
 
-/// Gives this machine an address that is none of loopback, for tests with one machine; only within [`in_own_network`].
+/// Gives this machine an address that is none of loopback, for tests with one machine; only within [`in_network_namespace`].
 ///
 /// # Panics
 ///
 /// It can't be done.
-pub fn own_machine() -> IpAddr {
+pub fn add_remote_address() -> IpAddr {
     let address = Network::remote_address(1);
     run(&format!(
         "ip link set lo up && ip addr add {address}/24 dev lo"
@@ -79,13 +79,13 @@ pub fn own_machine() -> IpAddr {
 }
 
 impl Network {
-    /// A switch for `count` servers. Call this only within [`in_own_network`].
+    /// A switch for `count` servers. Call this only within [`in_network_namespace`].
     ///
     /// # Panics
     ///
     /// The network can't be created.
     pub fn new(count: usize) -> Self {
-        Self::with(count, Self::address)
+        Self::with_addresses(count, Self::address)
     }
 
     /// A switch for `count` machines with addresses outside of loopback.
@@ -94,16 +94,16 @@ impl Network {
     ///
     /// The network can't be created.
     pub fn remote(count: usize) -> Self {
-        Self::with(count, Self::remote_address)
+        Self::with_addresses(count, Self::remote_address)
     }
 
-    fn with(count: usize, addresses: fn(usize) -> IpAddr) -> Self {
+    fn with_addresses(count: usize, addresses: fn(usize) -> IpAddr) -> Self {
         run(&format!(
             "ip link set lo up && ip addr flush dev lo && echo 1 > {LOCALNET} && \
              ip link add {SWITCH} type bridge && ip addr add 127.77.0.254/24 dev {SWITCH} && \
              ip link set {SWITCH} up"
         ));
-        let seats = (1..=count).map(|member| seat(member, addresses(member)));
+        let seats = (1..=count).map(|member| attach_namespace(member, addresses(member)));
         Self {
             seats: seats.collect(),
             addresses,
@@ -154,10 +154,10 @@ impl Network {
     /// # Panics
     ///
     /// A command fails.
-    pub fn part(&self, member: usize) {
-        self.deafen(member);
+    pub fn isolate(&self, member: usize) {
+        self.drop_inbound(member);
         for other in self.others(member) {
-            self.sends(member, other, false);
+            self.set_delivery(member, other, false);
         }
     }
 
@@ -167,8 +167,8 @@ impl Network {
     ///
     /// A command fails.
     pub fn separate(&self, one: usize, other: usize) {
-        self.sends(one, other, false);
-        self.sends(other, one, false);
+        self.set_delivery(one, other, false);
+        self.set_delivery(other, one, false);
     }
 
     /// Drops all packets from the other servers to this one, but not those in the other direction.
@@ -176,9 +176,9 @@ impl Network {
     /// # Panics
     ///
     /// A command fails.
-    pub fn deafen(&self, member: usize) {
+    pub fn drop_inbound(&self, member: usize) {
         for other in self.others(member) {
-            self.sends(other, member, false);
+            self.set_delivery(other, member, false);
         }
     }
 
@@ -187,10 +187,10 @@ impl Network {
     /// # Panics
     ///
     /// A command fails.
-    pub fn join(&self, member: usize) {
+    pub fn reconnect(&self, member: usize) {
         for other in self.others(member) {
-            self.sends(member, other, true);
-            self.sends(other, member, true);
+            self.set_delivery(member, other, true);
+            self.set_delivery(other, member, true);
         }
     }
 
@@ -200,7 +200,7 @@ impl Network {
 
     /// Lets packets from one server to another arrive, or sends them to a hardware address that no
     /// server has.
-    fn sends(&self, from: usize, to: usize, arrives: bool) {
+    fn set_delivery(&self, from: usize, to: usize, arrives: bool) {
         let (seat, to) = (self.seats[from - 1].id(), (self.addresses)(to));
         let how = match arrives {
             true => format!("del {to} dev eth0 || true"),
@@ -216,14 +216,14 @@ fn port(member: usize) -> String {
 }
 
 /// A namespace with a connection to the switch. It lasts as long as the process.
-fn seat(member: usize, address: IpAddr) -> Process {
+fn attach_namespace(member: usize, address: IpAddr) -> Process {
     let seat = Process::start(Command::new("unshare").args([
         "--net",
         "sh",
         "-c",
         "echo there; exec sleep infinity",
     ]));
-    seat.line(PATIENCE, "a namespace", |line| {
+    seat.wait_for_line(TIMEOUT, "a namespace", |line| {
         (line == "there").then_some(())
     });
     let (id, port) = (seat.id(), port(member));

@@ -41,8 +41,8 @@ impl Process {
         let child = command.spawn();
         let mut child = child.unwrap_or_else(|error| panic!("{command:?}: {error}"));
         let said = Arc::<CapturedOutput>::default();
-        said.listen(child.stdout.take().expect("it is piped"));
-        said.listen(child.stderr.take().expect("it is piped"));
+        said.capture(child.stdout.take().expect("it is piped"));
+        said.capture(child.stderr.take().expect("it is piped"));
         Self {
             child,
             said,
@@ -77,7 +77,7 @@ impl Process {
     /// # Panics
     ///
     /// The process does not end within `patience`.
-    pub fn end(&mut self, patience: Duration) -> ExitStatus {
+    pub fn wait_for_exit(&mut self, patience: Duration) -> ExitStatus {
         // Both outputs end with the process, unless it left children behind.
         self.said.wait(patience, "it to end", |lines| {
             (lines.open == 0).then_some(())
@@ -88,7 +88,7 @@ impl Process {
     }
 
     /// Whether the process has ended.
-    pub fn is_over(&mut self) -> bool {
+    pub fn has_exited(&mut self) -> bool {
         if self.is_over.is_none() {
             self.is_over = self.child.try_wait().expect("it is a child");
         }
@@ -105,14 +105,19 @@ impl Process {
     /// # Panics
     ///
     /// No such line comes within `patience`.
-    pub fn line<T>(&self, patience: Duration, what: &str, find: impl Fn(&str) -> Option<T>) -> T {
+    pub fn wait_for_line<T>(
+        &self,
+        patience: Duration,
+        what: &str,
+        find: impl Fn(&str) -> Option<T>,
+    ) -> T {
         self.said.wait(patience, what, |lines| {
             lines.lines.iter().find_map(|line| find(line))
         })
     }
 
-    /// Like [`Process::line`], but ignores the first `skip` lines.
-    pub fn line_after<T>(
+    /// Like [`Process::wait_for_line`], but ignores the first `skip` lines.
+    pub fn wait_for_line_after<T>(
         &self,
         skip: usize,
         patience: Duration,
@@ -125,7 +130,7 @@ impl Process {
     }
 
     /// The number of lines so far.
-    pub fn lines(&self) -> usize {
+    pub fn line_count(&self) -> usize {
         self.said.lock().lines.len()
     }
 }
@@ -149,7 +154,7 @@ pub fn is_alive(id: u32) -> bool {
 
 impl Drop for Process {
     fn drop(&mut self) {
-        if self.is_over.is_none() && !self.is_over() {
+        if self.is_over.is_none() && !self.has_exited() {
             // SIGKILL also ends a stopped process.
             if signal_process(self.id(), Signal::KILL).is_ok() {
                 drop(self.child.wait());
@@ -159,7 +164,7 @@ impl Drop for Process {
 }
 
 impl CapturedOutput {
-    fn listen(self: &Arc<Self>, from: impl Read + Send + 'static) {
+    fn capture(self: &Arc<Self>, from: impl Read + Send + 'static) {
         let said = Arc::clone(self);
         said.lock().open += 1;
         std::thread::spawn(move || {

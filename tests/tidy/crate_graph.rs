@@ -7,7 +7,7 @@
 use crate::source;
 
 /// A folder of the workspace, and the crates of the workspace on which it may depend.
-const ARROWS: &[(&str, &[&str])] = &[
+const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("core", &[]),
     ("adapters/rt", &["core"]),
     ("adapters/disk", &["core"]),
@@ -36,7 +36,9 @@ const SIMULATED: &[&str] = &["adapters/rt", "sim"];
 fn crates_name_only_what_the_arrows_allow() {
     let mut offences = Vec::new();
     for (folder, manifest) in source::manifests() {
-        let entry = ARROWS.iter().find(|(known, _)| *known == folder);
+        let entry = ALLOWED_DEPENDENCIES
+            .iter()
+            .find(|(known, _)| *known == folder);
         let Some((_, allowed)) = entry else {
             offences.push(format!("{folder} is new: say in ARROWS what it may name"));
             continue;

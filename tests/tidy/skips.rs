@@ -27,7 +27,7 @@ fn a_test_that_cannot_run_fails_or_shows_its_skip() {
 }
 
 /// Whether a line prints and leaves, alone or with the next line.
-fn prints_and_leaves(line: &str, next: &str) -> bool {
+fn prints_and_returns(line: &str, next: &str) -> bool {
     let leaves =
         line.trim().starts_with("return ") || ["return;", "continue;"].contains(&next.trim());
     line.contains("println!(") && leaves
@@ -35,8 +35,8 @@ fn prints_and_leaves(line: &str, next: &str) -> bool {
 
 #[test]
 fn no_test_returns_with_a_mere_message() {
-    assert!(prints_and_leaves("return println!(\"not tested\");", "}"));
-    assert!(prints_and_leaves("eprintln!(\"no java\");", "continue;"));
+    assert!(prints_and_returns("return println!(\"not tested\");", "}"));
+    assert!(prints_and_returns("eprintln!(\"no java\");", "continue;"));
     let mut found = Vec::new();
     for file in source::all() {
         let is_driver = file.path.starts_with("tests/conformance");
@@ -45,7 +45,7 @@ fn no_test_returns_with_a_mere_message() {
         }
         let lines: Vec<&str> = file.text.lines().collect();
         for (index, pair) in lines.windows(2).enumerate() {
-            if prints_and_leaves(pair[0], pair[1]) {
+            if prints_and_returns(pair[0], pair[1]) {
                 found.push(format!("{}:{}", file.path, index + 1));
             }
         }

@@ -2,7 +2,7 @@
 
 use crate::output::print::OutputFormat;
 use clap::{Args, Subcommand};
-use parsers::{grace, wait, zone};
+use parsers::{parse_grace, parse_wait, parse_zone};
 use std::ffi::{OsStr, OsString};
 use std::path::PathBuf;
 use std::time::Duration;
@@ -12,10 +12,13 @@ use tenure_core::base::limits::TTL_MS_MAX;
 pub(crate) use claim::{ADVANCED, ClaimArgs, GrantProofArgs, ModeArgs};
 #[cfg(test)]
 pub(crate) use error_hints::tips;
-pub(crate) use error_hints::{hinted, warn_of_verb_as_name};
-pub(crate) use list_parsers::{group, pairs, selector, short_name, sort_order, tags};
+pub(crate) use error_hints::{add_hint, warn_of_verb_as_name};
+pub(crate) use list_parsers::{
+    group_parser, pairs_parser, parse_short_name, selector_parser, sort_order_parser, tags_parser,
+};
 pub(crate) use parsers::{
-    duration, endpoint, http, name, number, part, path, prefix, session, token, ttl,
+    parse_duration, parse_endpoint, parse_http_address, parse_lock_name, parse_lock_with_mode,
+    parse_number, parse_prefix, parse_session, parse_token, parse_ttl, path_parser,
 };
 pub(crate) use serve::ServeArgs;
 pub(crate) use work::WorkArgs;
@@ -39,10 +42,10 @@ pub(crate) struct ServiceArgs {
     /// `tenure serve --dev`.
     #[arg(
         long,
-        env = unless_empty("TENURE_ENDPOINTS"),
+        env = env_unless_empty("TENURE_ENDPOINTS"),
         value_name = "HOST:PORT,…",
         value_delimiter = ',',
-        value_parser = endpoint
+        value_parser = parse_endpoint
     )]
     pub(crate) endpoints: Vec<String>,
     /// Connect as an operator with all permissions. PATH is the data directory or the configuration file of a server. [env: TENURE_ROOT]
@@ -51,27 +54,27 @@ pub(crate) struct ServiceArgs {
     /// Zone (namespace) of the locks. Default: `default`.
     #[arg(
         long,
-        env = unless_empty("TENURE_ZONE"),
+        env = env_unless_empty("TENURE_ZONE"),
         value_name = "NAME",
         default_value = "default",
         hide_default_value = true,
-        value_parser = zone
+        value_parser = parse_zone
     )]
     pub(crate) zone: String,
     /// How long to try to reach a server. Default: 10s, or 1s if all servers refuse the connection.
-    #[arg(long, value_name = "TIME", value_parser = duration)]
+    #[arg(long, value_name = "TIME", value_parser = parse_duration)]
     pub(crate) patience: Option<Duration>,
 }
 
 /// The variable of an option. An empty one counts as unset, as CI systems and Compose files set them.
-pub(crate) fn unless_empty(variable: &'static str) -> Option<&'static str> {
+pub(crate) fn env_unless_empty(variable: &'static str) -> Option<&'static str> {
     let is_empty = std::env::var_os(variable).is_some_and(|value| value.is_empty());
     (!is_empty).then_some(variable)
 }
 
 /// The path of `--root`, or else that of `TENURE_ROOT`. An API key in the environment goes before
 /// that variable, so that a user's command never runs as an operator by accident.
-pub(crate) fn root(flag: Option<PathBuf>) -> Option<PathBuf> {
+pub(crate) fn resolve_root(flag: Option<PathBuf>) -> Option<PathBuf> {
     let variable = |name| std::env::var_os(name).filter(|value| !value.is_empty());
     let path = variable("TENURE_ROOT").filter(|_| variable("TENURE_API_KEY").is_none());
     flag.or(path.map(PathBuf::from))
@@ -79,7 +82,7 @@ pub(crate) fn root(flag: Option<PathBuf>) -> Option<PathBuf> {
 
 impl ServiceArgs {
     /// How long to look for a server that answers.
-    pub(crate) fn patience(&self) -> Duration {
+    pub(crate) fn timeout(&self) -> Duration {
         self.patience.unwrap_or(Duration::from_secs(10))
     }
 }
@@ -90,16 +93,16 @@ pub(crate) struct LockArgs {
     #[command(flatten)]
     pub(crate) claim: ClaimArgs,
     /// Maximum time to wait for the lock. Default: until it is free.
-    #[arg(long, short, value_name = "TIME", value_parser = wait, conflicts_with = "try_once")]
+    #[arg(long, short, value_name = "TIME", value_parser = parse_wait, conflicts_with = "try_once")]
     pub(crate) wait: Option<Duration>,
     /// Fail at once if the lock is not free.
     #[arg(long = "try")]
     pub(crate) try_once: bool,
     /// Keep the lock until this long after it was granted, however soon the command ends; tenure itself exits at once. At most 24h.
-    #[arg(long, value_name = "TIME", value_parser = at_least, conflicts_with_all = ["grace", "expires"])]
+    #[arg(long, value_name = "TIME", value_parser = parse_at_least, conflicts_with_all = ["grace", "expires"])]
     pub(crate) at_least: Option<Duration>,
     /// If this process dies or is cut off, free the lock after this time instead of the ttl. At least 2s.
-    #[arg(long, value_name = "TIME", value_parser = grace, conflicts_with = "expires", help_heading = ADVANCED)]
+    #[arg(long, value_name = "TIME", value_parser = parse_grace, conflicts_with = "expires", help_heading = ADVANCED)]
     pub(crate) grace: Option<Duration>,
     /// Do not stop processes that the command leaves behind, such as a daemon. They run on without the lock.
     #[arg(long)]
@@ -108,8 +111,8 @@ pub(crate) struct LockArgs {
     pub(crate) run: RunArgs,
 }
 
-fn at_least(text: &str) -> Result<Duration, String> {
-    match duration(text)? {
+fn parse_at_least(text: &str) -> Result<Duration, String> {
+    match parse_duration(text)? {
         time if time <= Duration::from_millis(TTL_MS_MAX) => Ok(time),
         _ => Err("the maximum is 24h".to_owned()),
     }
@@ -119,7 +122,7 @@ fn at_least(text: &str) -> Result<Duration, String> {
 #[derive(Debug, Args)]
 pub(crate) struct RunArgs {
     /// Kill the command if it still runs this long after SIGTERM, SIGINT, SIGHUP or SIGQUIT. Default: never.
-    #[arg(long, value_name = "TIME", value_parser = duration)]
+    #[arg(long, value_name = "TIME", value_parser = parse_duration)]
     pub(crate) stop_timeout: Option<Duration>,
     /// Print only errors.
     #[arg(long, short)]
@@ -150,7 +153,7 @@ pub(crate) struct AcquireArgs {
     #[command(flatten)]
     pub(crate) claim: ClaimArgs,
     /// Maximum time to wait for the lock.
-    #[arg(long, short, value_name = "TIME", default_value = "0s", value_parser = wait)]
+    #[arg(long, short, value_name = "TIME", default_value = "0s", value_parser = parse_wait)]
     pub(crate) wait: Duration,
     #[command(flatten)]
     pub(crate) view: ViewArgs,
@@ -172,7 +175,7 @@ pub(crate) struct ReleaseArgs {
     #[command(flatten)]
     pub(crate) grant: GrantProofArgs,
     /// Hand the lock to this waiting client, ahead of the queue. `tenure show` prints the tickets.
-    #[arg(long, value_name = "TICKET", value_parser = number)]
+    #[arg(long, value_name = "TICKET", value_parser = parse_number)]
     pub(crate) to: Option<u64>,
     #[command(flatten)]
     pub(crate) trial: DryRunArgs,
@@ -192,7 +195,7 @@ pub(crate) struct DryRunArgs {
 #[derive(Debug, Args)]
 pub(crate) struct ShowArgs {
     /// Name of the lock.
-    #[arg(value_name = "NAME", value_parser = name)]
+    #[arg(value_name = "NAME", value_parser = parse_lock_name)]
     pub(crate) name: Key,
     #[command(flatten)]
     pub(crate) freshness: FreshnessArgs,
@@ -220,19 +223,19 @@ pub(crate) struct ReservedArgs {
 #[derive(Debug, Args)]
 pub(crate) struct LsArgs {
     /// Only locks whose path begins with PREFIX.
-    #[arg(value_name = "PREFIX", value_parser = prefix)]
+    #[arg(value_name = "PREFIX", value_parser = parse_prefix)]
     pub(crate) prefix: Option<String>,
     /// Only locks on matching pairs, such as 'env="prod" and shard>=5u8'.
-    #[arg(long, value_name = "CONDITION", value_parser = selector(), overrides_with = "selector")]
+    #[arg(long, value_name = "CONDITION", value_parser = selector_parser(), overrides_with = "selector")]
     pub(crate) selector: Option<Selector>,
     /// Only locks with matching labels, such as kind=gpu.
-    #[arg(long, value_name = "CONDITION", value_parser = selector(), overrides_with = "labels")]
+    #[arg(long, value_name = "CONDITION", value_parser = selector_parser(), overrides_with = "labels")]
     pub(crate) labels: Option<Selector>,
     /// Only locks with no other taints than these, such as broken=disk; '{}' for locks without taints.
-    #[arg(long, value_name = "PAIRS", value_parser = tags(), overrides_with = "tolerates")]
+    #[arg(long, value_name = "PAIRS", value_parser = tags_parser(), overrides_with = "tolerates")]
     pub(crate) tolerates: Option<Tags>,
     /// Sort by pairs, such as 'shard,-env', by 'waiting()' (the longest queue first), by 'random(7)', or by 'round-robin(NAME)' (beginning after NAME). Default: by name.
-    #[arg(long, value_name = "NAMES", value_parser = sort_order(), overrides_with = "sort")]
+    #[arg(long, value_name = "NAMES", value_parser = sort_order_parser(), overrides_with = "sort")]
     pub(crate) sort: Option<Order>,
     #[command(flatten)]
     pub(crate) kinds: ReservedArgs,
@@ -261,7 +264,7 @@ pub(crate) enum MemberCommand {
     /// Make another server the leader.
     Transfer {
         /// Number of the new leader. Default: the best-suited server.
-        #[arg(value_name = "ID", value_parser = number)]
+        #[arg(value_name = "ID", value_parser = parse_number)]
         id: Option<u64>,
         #[command(flatten)]
         service: ServiceArgs,
@@ -269,7 +272,7 @@ pub(crate) enum MemberCommand {
     /// Change the addresses or the location of a server: peer, client, http, location.
     Set {
         /// Number of the server.
-        #[arg(value_name = "ID", value_parser = number)]
+        #[arg(value_name = "ID", value_parser = parse_number)]
         id: u64,
         #[command(flatten)]
         edit: ConfigEditArgs,
@@ -280,7 +283,7 @@ pub(crate) enum MemberCommand {
     #[command(mut_arg("settings", |settings| settings.required(false)))]
     Replace {
         /// Number of the server to remove.
-        #[arg(value_name = "ID", value_parser = number)]
+        #[arg(value_name = "ID", value_parser = parse_number)]
         id: u64,
         #[command(flatten)]
         edit: ConfigEditArgs,
@@ -334,10 +337,10 @@ pub(crate) enum MemberCommand {
 #[derive(Debug, Args)]
 pub(crate) struct MemberArgs {
     /// Number of the server.
-    #[arg(value_name = "ID", value_parser = number)]
+    #[arg(value_name = "ID", value_parser = parse_number)]
     pub(crate) id: u64,
     /// Fail if the configuration has changed since this change number, from `tenure config show`.
-    #[arg(long, value_name = "CHANGE", value_parser = number)]
+    #[arg(long, value_name = "CHANGE", value_parser = parse_number)]
     pub(crate) expect: Option<u64>,
     #[command(flatten)]
     pub(crate) service: ServiceArgs,
@@ -353,7 +356,7 @@ pub(crate) struct ZoneArgs {
     #[arg(value_name = "NAME=VALUE")]
     pub(crate) settings: Vec<String>,
     /// Fail if the configuration has changed since this change number, from `tenure config show`.
-    #[arg(long, value_name = "CHANGE", value_parser = number)]
+    #[arg(long, value_name = "CHANGE", value_parser = parse_number)]
     pub(crate) expect: Option<u64>,
     #[command(flatten)]
     pub(crate) view: ViewArgs,
@@ -366,7 +369,7 @@ pub(crate) struct ConfigEditArgs {
     #[arg(value_name = "NAME=VALUE", required = true)]
     pub(crate) settings: Vec<String>,
     /// Fail if the configuration has changed since this change number, from `tenure config show`.
-    #[arg(long, value_name = "CHANGE", value_parser = number)]
+    #[arg(long, value_name = "CHANGE", value_parser = parse_number)]
     pub(crate) expect: Option<u64>,
     #[command(flatten)]
     pub(crate) service: ServiceArgs,

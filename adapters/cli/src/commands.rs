@@ -166,49 +166,51 @@ pub(crate) fn run(command: CliCommand) -> Result<ExitCode, Exit> {
     match command {
         CliCommand::Serve(serve) => serve::run(&serve)?,
         CliCommand::Bench(bench) => bench::run(&bench)?,
-        CliCommand::TokenKey(words) => wait(token_key::token_key(&words))?,
-        CliCommand::Lock(words) => return wait(lock::run(&words)).map(ExitCode::from),
-        CliCommand::Work(words) => return wait(lock::work(&words)).map(ExitCode::from),
-        CliCommand::Limit(words) => wait(limit::limit(&words))?,
-        CliCommand::Push(words) => wait(push::push(&words))?,
-        CliCommand::Items(words) => wait(items::items(&words))?,
-        CliCommand::Acquire(words) => wait(acquire::acquire(&words))?,
-        CliCommand::Explain(words) => wait(acquire::explain(&words))?,
-        CliCommand::Release(words) => wait(acquire::release(&words))?,
-        CliCommand::Renew(words) => wait(renew::renew(&words))?,
-        CliCommand::Resize(words) => wait(renew::resize(&words))?,
-        CliCommand::Cancel(words) => wait(renew::cancel(&words))?,
-        CliCommand::Revoke(words) => wait(force::revoke(&words))?,
-        CliCommand::ForceUnlock(words) => wait(force::take(&words, None))?,
-        CliCommand::Kill(words) => wait(force::kill(&words))?,
-        CliCommand::Sessions(words) => wait(sessions::sessions(&words))?,
-        CliCommand::Queue(words) => wait(sessions::queue(&words))?,
-        CliCommand::Show(words) => wait(acquire::show(&words))?,
-        CliCommand::Ls(words) => wait(acquire::ls(&words))?,
-        CliCommand::Write(words) => wait(write::write(&words))?,
-        CliCommand::Gate(words) => wait(verify::gate(&words))?,
-        CliCommand::Verify(words) => wait(verify::verify(&words))?,
-        CliCommand::Observe(words) => wait(write::observe(&words))?,
-        CliCommand::History(words) => wait(history::history(&words))?,
-        CliCommand::Watch(words) => wait(history::watch(&words))?,
-        CliCommand::Top(words) => wait(top::top(&words))?,
-        CliCommand::Doctor(words) => wait(doctor::doctor(&words))?,
-        CliCommand::Completion(words) => man::completion(&words)?,
-        CliCommand::Man(words) => man::man(&words)?,
-        CliCommand::Config(words) => wait(config::config(&words))?,
-        CliCommand::Member(words) => wait(member::member(&words))?,
-        CliCommand::Login(words) => wait(login::login(&words))?,
+        CliCommand::TokenKey(words) => block_on_command(token_key::run(&words))?,
+        CliCommand::Lock(words) => return block_on_command(lock::run(&words)).map(ExitCode::from),
+        CliCommand::Work(words) => {
+            return block_on_command(lock::run_worker(&words)).map(ExitCode::from);
+        }
+        CliCommand::Limit(words) => block_on_command(limit::run(&words))?,
+        CliCommand::Push(words) => block_on_command(push::push(&words))?,
+        CliCommand::Items(words) => block_on_command(items::run(&words))?,
+        CliCommand::Acquire(words) => block_on_command(acquire::acquire(&words))?,
+        CliCommand::Explain(words) => block_on_command(acquire::explain(&words))?,
+        CliCommand::Release(words) => block_on_command(acquire::release(&words))?,
+        CliCommand::Renew(words) => block_on_command(renew::renew(&words))?,
+        CliCommand::Resize(words) => block_on_command(renew::resize(&words))?,
+        CliCommand::Cancel(words) => block_on_command(renew::cancel(&words))?,
+        CliCommand::Revoke(words) => block_on_command(force::revoke(&words))?,
+        CliCommand::ForceUnlock(words) => block_on_command(force::force_unlock(&words, None))?,
+        CliCommand::Kill(words) => block_on_command(force::kill_session(&words))?,
+        CliCommand::Sessions(words) => block_on_command(sessions::list_sessions(&words))?,
+        CliCommand::Queue(words) => block_on_command(sessions::list_waiting_claims(&words))?,
+        CliCommand::Show(words) => block_on_command(acquire::show_lock(&words))?,
+        CliCommand::Ls(words) => block_on_command(acquire::list_locks(&words))?,
+        CliCommand::Write(words) => block_on_command(write::write_metadata(&words))?,
+        CliCommand::Gate(words) => block_on_command(verify::run_gate(&words))?,
+        CliCommand::Verify(words) => block_on_command(verify::verify(&words))?,
+        CliCommand::Observe(words) => block_on_command(write::observe_leader(&words))?,
+        CliCommand::History(words) => block_on_command(history::print_history(&words))?,
+        CliCommand::Watch(words) => block_on_command(history::watch_events(&words))?,
+        CliCommand::Top(words) => block_on_command(top::run(&words))?,
+        CliCommand::Doctor(words) => block_on_command(doctor::run(&words))?,
+        CliCommand::Completion(words) => man::print_completion(&words)?,
+        CliCommand::Man(words) => man::write_man_pages(&words)?,
+        CliCommand::Config(words) => block_on_command(config::run(&words))?,
+        CliCommand::Member(words) => block_on_command(member::run(&words))?,
+        CliCommand::Login(words) => block_on_command(login::login(&words))?,
         CliCommand::Logout => login::logout()?,
-        CliCommand::Whoami(view) => wait(user::whoami(&view))?,
-        CliCommand::User(words) => wait(user::user(&words))?,
-        CliCommand::Snapshot(words) => wait(snapshot::snapshot(&words))?,
-        CliCommand::Zone(words) => wait(config::zone(&words))?,
+        CliCommand::Whoami(view) => block_on_command(user::whoami(&view))?,
+        CliCommand::User(words) => block_on_command(user::run(&words))?,
+        CliCommand::Snapshot(words) => block_on_command(snapshot::run(&words))?,
+        CliCommand::Zone(words) => block_on_command(config::run_zone(&words))?,
     }
     Ok(ExitCode::SUCCESS)
 }
 
 /// Runs a command that uses the service.
-fn wait<T>(command: impl Future<Output = Result<T, Exit>>) -> Result<T, Exit> {
+fn block_on_command<T>(command: impl Future<Output = Result<T, Exit>>) -> Result<T, Exit> {
     tenure_rt::block_on(command)?
 }
 
@@ -239,7 +241,7 @@ mod tests {
         let quoted = text.split("`tenure ").skip(1);
         let lines: Vec<&str> = quoted.filter_map(|rest| rest.split('`').next()).collect();
         assert!(lines.len() > 50);
-        let mut parser = parser::parser();
+        let mut parser = parser::build_parser();
         parser.build();
         for line in lines {
             let mut command = parser.clone();

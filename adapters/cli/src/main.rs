@@ -4,7 +4,7 @@
 /// and the program continues, where the macro of the same name in `std` would panic.
 macro_rules! eprintln {
     ($($text:tt)*) => {
-        $crate::output::log::notice(format_args!($($text)*))
+        $crate::output::log::print_notice(format_args!($($text)*))
     };
 }
 
@@ -23,21 +23,21 @@ use std::process::ExitCode;
 
 fn main() -> ExitCode {
     if let Some(ended) = commands::lock::run_helper(std::env::args_os().skip(1)) {
-        return ended.map_or_else(|exit| end(&exit), ExitCode::from);
+        return ended.map_or_else(|exit| report_exit(&exit), ExitCode::from);
     }
-    let typed = commands::parser::leading_options::arguments();
+    let typed = commands::parser::leading_options::normalized_args();
     if let Some(words) = commands::lock::parse_args(typed.iter().cloned()) {
         let service = words.run.service.clone();
-        let done = service.begin().and_then(|()| {
-            output::suggested_commands::remember(&typed, Cli::command);
+        let done = service.init_credentials().and_then(|()| {
+            output::suggested_commands::remember_flags(&typed, Cli::command);
             run(CliCommand::Lock(words))
         });
-        return ended(done, Some(service.endpoints()));
+        return diagnose_and_exit(done, Some(service.endpoints()));
     }
     let program = std::iter::once(OsString::from("tenure"));
     let words =
-        commands::parser::parser().try_get_matches_from(program.chain(typed.iter().cloned()));
-    let words = match words.map_err(|error| args::hinted(error, &typed)) {
+        commands::parser::build_parser().try_get_matches_from(program.chain(typed.iter().cloned()));
+    let words = match words.map_err(|error| args::add_hint(error, &typed)) {
         Ok(words) => words,
         Err(help) if !help.use_stderr() => help.exit(),
         Err(error) => {
@@ -48,26 +48,32 @@ fn main() -> ExitCode {
     };
     args::warn_of_verb_as_name(&typed);
     let cli = Cli::from_arg_matches(&words).unwrap_or_else(|error| error.exit());
-    let root = last(&words).try_get_one::<PathBuf>("root").ok().flatten();
-    let root = args::root(root.cloned());
+    let root = innermost_matches(&words)
+        .try_get_one::<PathBuf>("root")
+        .ok()
+        .flatten();
+    let root = args::resolve_root(root.cloned());
     // To check a configuration file, `doctor` connects as the server of that file would.
-    let has_file = matches!(last(&words).try_get_one::<PathBuf>("config"), Ok(Some(_)));
-    let said = said_endpoints(&words);
+    let has_file = matches!(
+        innermost_matches(&words).try_get_one::<PathBuf>("config"),
+        Ok(Some(_))
+    );
+    let said = endpoints_from_args(&words);
     let begun = match &said {
-        Some(said) if !has_file => connect::credentials::begin(root.as_deref(), said),
+        Some(said) if !has_file => connect::credentials::init(root.as_deref(), said),
         _ => Ok(()),
     };
     let done = begun.and_then(|()| {
         // Only now: a command that repairs a wrong `--root` must not have that flag.
-        output::suggested_commands::remember(&typed, Cli::command);
+        output::suggested_commands::remember_flags(&typed, Cli::command);
         if matches!(cli.command, CliCommand::Serve(_)) {
-            signals::server::handle()?;
+            signals::server::install_handlers()?;
         } else if !cli.command.handles_stop_signals() {
-            signals::pid1::end_at_signals()?;
+            signals::pid1::exit_on_stop_signals()?;
         }
         run(cli.command)
     });
-    ended(
+    diagnose_and_exit(
         done,
         said.map(|said| connect::credentials::endpoints(&said)),
     )
@@ -75,22 +81,24 @@ fn main() -> ExitCode {
 
 /// The exit status after a command. If no server answered, the message gets the reason for each
 /// endpoint.
-fn ended(done: Result<ExitCode, Exit>, endpoints: Option<Vec<String>>) -> ExitCode {
+fn diagnose_and_exit(done: Result<ExitCode, Exit>, endpoints: Option<Vec<String>>) -> ExitCode {
     done.unwrap_or_else(|mut exit| {
         if exit.code == Code::NoService
             && !exit.has_reason
             && let Some(endpoints) = endpoints
-            && let Ok(diagnosed) =
-                tenure_rt::block_on(connect::probe::diagnose(&exit.message, &endpoints))
+            && let Ok(diagnosed) = tenure_rt::block_on(connect::probe::diagnose_no_service(
+                &exit.message,
+                &endpoints,
+            ))
         {
             exit = diagnosed;
         }
-        end(&exit)
+        report_exit(&exit)
     })
 }
 
 /// The arguments of the innermost subcommand.
-fn last(mut words: &ArgMatches) -> &ArgMatches {
+fn innermost_matches(mut words: &ArgMatches) -> &ArgMatches {
     while let Some((_, more)) = words.subcommand() {
         words = more;
     }
@@ -98,7 +106,7 @@ fn last(mut words: &ArgMatches) -> &ArgMatches {
 }
 
 /// The addresses that the user gave. None if the command takes none.
-fn said_endpoints(mut words: &ArgMatches) -> Option<Vec<String>> {
+fn endpoints_from_args(mut words: &ArgMatches) -> Option<Vec<String>> {
     let mut command = &Cli::command();
     while let Some((name, more)) = words.subcommand() {
         (command, words) = (command.find_subcommand(name)?, more);
@@ -110,7 +118,7 @@ fn said_endpoints(mut words: &ArgMatches) -> Option<Vec<String>> {
     Some(said.into_iter().flatten().cloned().collect())
 }
 
-fn end(exit: &Exit) -> ExitCode {
+fn report_exit(exit: &Exit) -> ExitCode {
     if !exit.message.is_empty() {
         output::log::log_exit(exit);
     }

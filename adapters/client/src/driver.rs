@@ -1,7 +1,7 @@
 //! The task that owns the connection: sockets and timers around the core's client.
 
 use crate::error::Error;
-use crate::key_file::{KeyFile, cluster_of, is_replaced};
+use crate::key_file::{KeyFile, authority_id_in_key, wait_until_replaced};
 use crate::latency::LatencyMonitor;
 use crate::options::{Endpoints, Options};
 use crate::unreachable::UnreachableDetector;
@@ -18,8 +18,8 @@ use tenure_core::base::limits::IDENTIFIER_BYTES_MAX;
 use tenure_core::base::time::HostTime;
 use tenure_core::base::token::{ApiKey, SessionText};
 use tenure_core::client::{
-    CALLS_MAX, CallId, Client, ClientCall, Failed, GrantEvent, HOLDS_MAX, Input, LinkId, Loss,
-    Output,
+    CALLS_MAX, CallId, Client, ClientCall, Failed, GrantEvent, HELD_GRANTS_MAX, Input, LinkId,
+    Loss, Output,
 };
 use tenure_core::config::ConfigVersion;
 use tenure_core::node::input::ClientRequest;
@@ -33,7 +33,7 @@ use tenure_rt::{clock, lease_clock, select, spawn};
 pub(crate) const CALLS_QUEUED_MAX: usize = 1024;
 /// The capacity of the task's command queue: the waiting calls, plus one last command of each
 /// possible guard and call, so that those always have room.
-pub(crate) const MESSAGES_QUEUED_MAX: usize = 2 * (HOLDS_MAX + CALLS_MAX + CALLS_QUEUED_MAX);
+pub(crate) const MESSAGES_QUEUED_MAX: usize = 2 * (HELD_GRANTS_MAX + CALLS_MAX + CALLS_QUEUED_MAX);
 /// How many commands the task takes before it sends anything.
 const BATCH_MAX: usize = 256;
 /// The state of a grant that this client does not track any more.
@@ -79,7 +79,7 @@ pub(crate) struct CallResult {
 
 impl CallResult {
     /// The answer of the log to a request that changes something.
-    pub(crate) fn decided(self) -> Result<Answer, Error> {
+    pub(crate) fn into_answer(self) -> Result<Answer, Error> {
         match self.message {
             ServerMessage::Decided { answer, .. } => Ok(answer),
             _ => Err(Error::Confused),
@@ -88,7 +88,7 @@ impl CallResult {
 }
 
 /// The grants that an answer contains.
-pub(crate) fn granted(message: &ServerMessage) -> &[Grant] {
+pub(crate) fn grants_in_message(message: &ServerMessage) -> &[Grant] {
     match message {
         ServerMessage::Decided {
             answer: Answer::Granted(grant),
@@ -238,7 +238,7 @@ pub(crate) fn start(
     let client = Client::new(settings, Seed::new(seed), now);
     let driver = Driver {
         client: match resumed {
-            Some(session) => client.resuming(session),
+            Some(session) => client.with_resumed_session(session),
             None => client,
         },
         session: teller_of_session,
@@ -267,7 +267,7 @@ pub(crate) fn start(
         own_calls: u64::MAX,
         outputs: Vec::new(),
         config: teller,
-        clock_steps: lease_clock::steps(),
+        clock_steps: lease_clock::wall_clock_steps(),
         _ended: ending,
     };
     drop(spawn(driver.run()));
@@ -280,25 +280,25 @@ pub(crate) fn start(
 
 impl Driver {
     async fn run(mut self) {
-        self.take(Input::Tick);
+        self.step_core(Input::Tick);
         loop {
-            self.settle();
+            self.flush_outputs();
             let is_unused = self.finishes && self.is_unused();
             let (inbox, world) = (&mut self.inbox, &mut self.world);
             let way = (&self.dialer, &*self.endpoints.addresses());
             select! {
                 biased;
-                woken = world.wait(self.client.wake_at()) => self.woken(woken),
+                woken = world.wait(self.client.wake_at()) => self.on_wake(woken),
                 command = inbox.recv() => match command {
-                    Some(command) => self.commands(command),
+                    Some(command) => self.on_message_batch(command),
                     None => break,
                 },
-                () = is_replaced(&mut self.api_key_file) => self.reconnect(),
-                measured = self.measuring.next(&mut self.client, way) => self.take(measured),
+                () = wait_until_replaced(&mut self.api_key_file) => self.reconnect(),
+                measured = self.measuring.next_measurement(&mut self.client, way) => self.step_core(measured),
                 _ = self.handles.recv(), if is_unused => inbox.close(),
             }
         }
-        self.farewell().await;
+        self.shut_down().await;
     }
 
     /// Whether no guard is left, and no call but those that wait for events.
@@ -306,41 +306,41 @@ impl Driver {
         self.guards.is_empty() && self.answers.values().all(|waiting| waiting.watches)
     }
 
-    fn woken(&mut self, woken: WakeReason) {
+    fn on_wake(&mut self, woken: WakeReason) {
         match woken {
-            WakeReason::Connected(result) => self.connected(result),
-            WakeReason::Exchanged(result) => self.exchanged(&result),
+            WakeReason::Connected(result) => self.on_connect_result(result),
+            WakeReason::Exchanged(result) => self.on_io_result(&result),
             WakeReason::Time => {
-                self.ask_after_step();
-                self.take(Input::Tick);
+                self.recheck_after_clock_step();
+                self.step_core(Input::Tick);
             }
         }
     }
 
     /// Checks all grants after the wall clock stepped forward: the clock was wrong, or the machine
     /// was suspended.
-    fn ask_after_step(&mut self) {
-        let steps = lease_clock::steps();
+    fn recheck_after_clock_step(&mut self) {
+        let steps = lease_clock::wall_clock_steps();
         if std::mem::replace(&mut self.clock_steps, steps) != steps {
             let fences: Vec<Fence> = self.guards.keys().copied().collect();
             for fence in fences {
-                self.take(Input::Check { fence });
+                self.step_core(Input::Check { fence });
             }
         }
     }
 
     /// Takes all commands that are ready, so that they leave in one write.
-    fn commands(&mut self, first: DriverMessage) {
-        self.command(first);
+    fn on_message_batch(&mut self, first: DriverMessage) {
+        self.on_message(first);
         for _ in 1..BATCH_MAX {
             match self.inbox.try_recv() {
-                Ok(command) => self.command(command),
+                Ok(command) => self.on_message(command),
                 Err(_) => break,
             }
         }
     }
 
-    fn command(&mut self, command: DriverMessage) {
+    fn on_message(&mut self, command: DriverMessage) {
         match command {
             DriverMessage::Call {
                 call,
@@ -360,18 +360,18 @@ impl Driver {
                     watches: matches!(*want, ClientCall::Ask(ClientRequest::Watch(_))),
                 };
                 self.answers.insert(call, waiting);
-                self.take(Input::Call { call, want: *want });
+                self.step_core(Input::Call { call, want: *want });
             }
             DriverMessage::Abandon(call) => {
                 self.answers.remove(&call);
-                self.take(Input::Abandon { call });
+                self.step_core(Input::Abandon { call });
             }
             DriverMessage::Release(fence) => self.release(fence),
-            DriverMessage::Fail(fence, ask) => self.end(fence, ClientCall::Ask(*ask)),
-            DriverMessage::Check(fence) => self.take(Input::Check { fence }),
+            DriverMessage::Fail(fence, ask) => self.end_grant(fence, ClientCall::Ask(*ask)),
+            DriverMessage::Check(fence) => self.step_core(Input::Check { fence }),
             DriverMessage::Forget(fence) => {
-                self.take(Input::Forget { fence });
-                self.forget(fence);
+                self.step_core(Input::Forget { fence });
+                self.drop_event_channel(fence);
             }
             DriverMessage::Back => self.is_away = false,
             DriverMessage::Leave => {
@@ -387,65 +387,65 @@ impl Driver {
 
     /// Releases a grant whose guards are gone.
     fn release(&mut self, fence: Fence) {
-        self.end(fence, ClientCall::Release { fence });
+        self.end_grant(fence, ClientCall::Release { fence });
     }
 
-    fn end(&mut self, fence: Fence, by: ClientCall) {
-        if !self.is_away && self.client.belief(fence).is_some() {
-            self.own_call(by);
+    fn end_grant(&mut self, fence: Fence, by: ClientCall) {
+        if !self.is_away && self.client.valid_until(fence).is_some() {
+            self.start_internal_call(by);
         }
-        self.forget(fence);
+        self.drop_event_channel(fence);
     }
 
     /// Removes the news channel of a grant that the client does not track any more.
-    fn forget(&mut self, fence: Fence) {
-        if self.client.belief(fence).is_none() {
+    fn drop_event_channel(&mut self, fence: Fence) {
+        if self.client.valid_until(fence).is_none() {
             self.guards.remove(&fence);
         }
     }
 
     /// Makes a call of the task itself.
-    fn own_call(&mut self, want: ClientCall) {
+    fn start_internal_call(&mut self, want: ClientCall) {
         self.own_calls -= 1;
         let call = CallId(self.own_calls);
-        self.take(Input::Call { call, want });
+        self.step_core(Input::Call { call, want });
     }
 
-    fn down(&mut self, link: LinkId) {
+    fn on_link_down(&mut self, link: LinkId) {
         self.world.wire = ConnectionState::None;
-        self.take(Input::Down { link });
+        self.step_core(Input::Down { link });
     }
 
     /// Connects anew, because the client has another API key.
     fn reconnect(&mut self) {
         if let ConnectionState::Connecting(link, _) | ConnectionState::Up(link, _) = self.world.wire
         {
-            self.down(link);
+            self.on_link_down(link);
         }
     }
 
-    fn connected(&mut self, result: io::Result<Stream>) {
+    fn on_connect_result(&mut self, result: io::Result<Stream>) {
         let ConnectionState::Connecting(link, _) = self.world.wire else {
             return;
         };
         match result {
             Ok(stream) => {
                 self.world.input.clear();
-                self.world.output = self.endpoints.probe().into();
+                self.world.output = self.endpoints.probe_bytes().into();
                 self.world.wire = ConnectionState::Up(link, Box::new(stream));
-                self.take(Input::Connected { link });
+                self.step_core(Input::Connected { link });
             }
             Err(error) => {
                 tracing::debug!(%error, "a server can't be reached");
-                self.down(link);
-                if self.refusals.add(&error, lease_clock::now()) {
-                    self.take(Input::NoServer);
+                self.on_link_down(link);
+                if self.refusals.on_connect_error(&error, lease_clock::now()) {
+                    self.step_core(Input::NoServer);
                 }
             }
         }
     }
 
-    fn exchanged(&mut self, result: &io::Result<Exchange>) {
+    fn on_io_result(&mut self, result: &io::Result<Exchange>) {
         let ConnectionState::Up(link, _) = self.world.wire else {
             return;
         };
@@ -456,47 +456,47 @@ impl Driver {
                     self.world.wire = ConnectionState::Connecting(link, connecting);
                     return;
                 }
-                self.refusals.end();
+                self.refusals.on_server_answered();
                 let bytes = self.world.input.split().freeze();
-                self.take(Input::Received { link, bytes });
+                self.step_core(Input::Received { link, bytes });
             }
             Ok(Exchange::Written) => {}
             Ok(Exchange::Ended) | Err(_) => {
                 tracing::debug!("the connection to a server ended");
-                self.down(link);
+                self.on_link_down(link);
             }
         }
     }
 
     /// Passes an input to the core's client. The time is read after the last byte of the input
     /// arrived (rule 23).
-    fn take(&mut self, input: Input) {
+    fn step_core(&mut self, input: Input) {
         self.client
             .step(lease_clock::now(), input, &mut self.outputs);
     }
 
     /// Sends what the core's client has to send, and handles all its outputs.
-    fn settle(&mut self) {
-        self.take(Input::Flush);
+    fn flush_outputs(&mut self) {
+        self.step_core(Input::Flush);
         while !self.outputs.is_empty() {
             let mut outputs = std::mem::take(&mut self.outputs);
             for output in outputs.drain(..) {
-                self.output(output);
+                self.on_core_output(output);
             }
             if self.outputs.is_empty() {
                 self.outputs = outputs; // keeps the allocation
             } else {
-                self.take(Input::Flush);
+                self.step_core(Input::Flush);
             }
         }
-        self.show_config();
+        self.publish_config_version();
         let session = self.client.session();
         self.session
             .send_if_modified(|known| std::mem::replace(known, session) != session);
     }
 
-    fn show_config(&self) {
-        let now = self.client.config();
+    fn publish_config_version(&self) {
+        let now = self.client.config_version();
         self.config.send_if_modified(|known| {
             let before = std::mem::replace(known, now);
             if let (Some(before), Some(now)) = (before, now)
@@ -508,12 +508,12 @@ impl Driver {
         });
     }
 
-    fn output(&mut self, output: Output) {
+    fn on_core_output(&mut self, output: Output) {
         match output {
             Output::Connect { link, server } => {
                 match self.api_key_file.as_mut().map(KeyFile::read) {
                     Some(Ok(api_key)) => {
-                        if let Some(cluster) = cluster_of(&api_key) {
+                        if let Some(cluster) = authority_id_in_key(&api_key) {
                             self.dialer = self.dialer.to_cluster(cluster);
                         }
                         self.client.use_api_key(ApiKey(api_key));
@@ -526,25 +526,28 @@ impl Driver {
             }
             Output::Disconnect { .. } => self.world.wire = ConnectionState::None,
             Output::Send { bytes, .. } => self.world.output.extend_from_slice(&bytes),
-            Output::Answer { call, result } => self.answer(call, result),
-            Output::Grant { fence, news } => self.news(fence, news),
+            Output::Answer { call, result } => self.complete_call(call, result),
+            Output::Grant { fence, news } => self.publish_grant_event(fence, news),
             Output::SessionLost(loss) => {
                 tracing::warn!(%loss, "the session was lost, with all its locks");
             }
         }
     }
 
-    fn answer(&mut self, call: CallId, result: Result<ServerMessage, Failed>) {
+    fn complete_call(&mut self, call: CallId, result: Result<ServerMessage, Failed>) {
         let Some(waiting) = self.answers.remove(&call) else {
             return; // a call of the task itself
         };
         let (answer, gives_back) = (waiting.answer, waiting.gives_back);
         if let Some(fence) = gives_back {
-            self.forget(fence);
+            self.drop_event_channel(fence);
         }
-        let grants = result.as_ref().map_or(&[][..], granted);
+        let grants = result.as_ref().map_or(&[][..], grants_in_message);
         let fences: Vec<Fence> = grants.iter().map(|grant| grant.fence).collect();
-        let news = fences.iter().map(|fence| self.news_of(*fence)).collect();
+        let news = fences
+            .iter()
+            .map(|fence| self.subscribe_to_grant(*fence))
+            .collect();
         let reply = result.map(|message| CallResult { message, news });
         if answer.send(reply).is_err() {
             for fence in fences {
@@ -554,8 +557,8 @@ impl Driver {
     }
 
     /// Subscribes to the state of a grant. All guards of a re-entrant grant share one channel.
-    fn news_of(&mut self, fence: Fence) -> watch::Receiver<GrantEvent> {
-        let belief = self.client.belief(fence).filter(|_| !self.has_left);
+    fn subscribe_to_grant(&mut self, fence: Fence) -> watch::Receiver<GrantEvent> {
+        let belief = self.client.valid_until(fence).filter(|_| !self.has_left);
         let Some(until) = belief else {
             return watch::channel(GONE).1;
         };
@@ -563,7 +566,7 @@ impl Driver {
         self.guards.entry(fence).or_insert_with(begin).subscribe()
     }
 
-    fn news(&mut self, fence: Fence, news: GrantEvent) {
+    fn publish_grant_event(&mut self, fence: Fence, news: GrantEvent) {
         let Some(teller) = self.guards.get(&fence) else {
             return;
         };
@@ -577,7 +580,7 @@ impl Driver {
     /// Ends the session after the program dropped the client, so that its locks are free before
     /// they expire. It releases the locks of guards and learns the outcome of abandoned claims, for
     /// at most [`Options::patience`].
-    async fn farewell(mut self) {
+    async fn shut_down(mut self) {
         let patience = self.farewell;
         let finish = async {
             let mut closed = None;
@@ -586,14 +589,14 @@ impl Driver {
                 let session = self.client.session().filter(|_| !self.is_away);
                 if session.is_some() && session != closed {
                     closed = session;
-                    self.own_call(ClientCall::CloseSession);
+                    self.start_internal_call(ClientCall::CloseSession);
                 }
-                self.settle();
-                if self.client.is_settled() {
+                self.flush_outputs();
+                if self.client.is_idle() {
                     return;
                 }
                 let woken = self.world.wait(self.client.wake_at()).await;
-                self.woken(woken);
+                self.on_wake(woken);
             }
         };
         if clock::timeout(patience, finish).await.is_none() {

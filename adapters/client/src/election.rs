@@ -44,7 +44,7 @@ pub struct Leader {
 impl Leader {
     /// Reads the leader from the lock. A value that an earlier leader wrote is left out. Of
     /// several holders of a shared lock, the one that wrote the value leads, or else the first.
-    fn of(view: &LockView) -> Option<Self> {
+    fn from_lock_view(view: &LockView) -> Option<Self> {
         let card = view.card.as_ref();
         let mut holders = view.holders.iter();
         let writer = holders.find(|holder| card.is_some_and(|card| card.fence == holder.fence));
@@ -95,7 +95,7 @@ impl Election {
     /// No server answered.
     pub async fn leader(&self) -> Result<Option<Leader>, Error> {
         let seen = self.client.inspect(self.key.clone()).await?;
-        Ok(Leader::of(&seen.value))
+        Ok(Leader::from_lock_view(&seen.value))
     }
 
     /// Follows the changes of the leader and of its value.

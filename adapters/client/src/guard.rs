@@ -24,7 +24,7 @@ use tenure_rt::sync::{OwnedSemaphorePermit, watch};
 
 /// How long the holder of a lost lock waits for its release. Most losses come from an outage, and
 /// the lock ends anyway.
-const PATIENCE_AFTER_LOSS: Duration = Duration::from_secs(1);
+const TIMEOUT_AFTER_LOSS: Duration = Duration::from_secs(1);
 
 /// A lock that this program holds. Dropping the guard releases it; [`Guard::release`] also waits
 /// for the answer. A re-entrant lock that was taken more than once is free when its last guard is
@@ -94,13 +94,13 @@ impl Guard {
             fence: self.grant.fence,
             session: self.grant.session,
             token: self.token,
-            bound: self.client.bound(),
+            bound: self.client.key_binding(),
         }
     }
 
     /// The channel on which the guard hears of its lock.
     #[cfg(test)]
-    pub(crate) fn news_told(&self) -> watch::Receiver<GrantEvent> {
+    pub(crate) fn event_receiver(&self) -> watch::Receiver<GrantEvent> {
         self.news.clone()
     }
 
@@ -136,7 +136,7 @@ impl Guard {
     /// lock: doing so early lets other clients in, and at the given time the lock is lost anyway.
     pub async fn changed(&mut self) -> GrantEvent {
         if self.told.is_none() {
-            self.told = GuardWatch::of(self);
+            self.told = GuardWatch::for_guard(self);
         }
         let fence = self.grant.fence;
         loop {
@@ -145,8 +145,8 @@ impl Guard {
                     Ok(()) => self.news(),
                     Err(_) => GrantEvent::Lost(Loss::Time), // the client has ended
                 },
-                () = happens_to(fence, &mut self.told) => {
-                    self.client.mention(DriverMessage::Check(fence));
+                () = wait_for_grant_end(fence, &mut self.told) => {
+                    self.client.notify_driver(DriverMessage::Check(fence));
                 }
             }
         }
@@ -161,7 +161,13 @@ impl Guard {
     /// No server answered. It may be called again.
     pub fn contended(&self) -> impl Future<Output = Result<(), Error>> + Send + use<> {
         let keys = self.grant.parts.iter().map(|part| part.key.clone());
-        let of_one = |key| Box::pin(is_wanted(self.client.clone(), key, self.grant.fence));
+        let of_one = |key| {
+            Box::pin(wait_until_contended(
+                self.client.clone(),
+                key,
+                self.grant.fence,
+            ))
+        };
         let mut all: Vec<_> = keys.map(of_one).collect();
         // The first future that is ready decides.
         poll_fn(move |context| {
@@ -227,7 +233,7 @@ impl Guard {
     /// value stays after the holder's grant.
     ///
     /// A write without an answer may still take effect, even after a later write. Where that
-    /// matters, name the version that you saw, by [`Client::write`](crate::Client::write) with
+    /// matters, name the version that you saw, by [`Client::write_metadata`](crate::Client::write) with
     /// `expect`.
     ///
     /// # Errors
@@ -239,7 +245,9 @@ impl Guard {
             value: Some(value.into()),
             ..Write::on(self.grant.key().clone())
         };
-        self.client.write_as(write, Some(self.proof())).await
+        self.client
+            .write_with_proof(write, Some(self.proof()))
+            .await
     }
 
     /// Releases the lock. Returns whether it had ended before. The lock is released even if the
@@ -250,28 +258,33 @@ impl Guard {
     /// No server answered in time, which is 1 s if the lock is lost. The client releases the lock as
     /// soon as one does.
     pub async fn release(self) -> Result<bool, Error> {
-        self.give_back(false).await
+        self.release_entries(false).await
     }
 
     /// Releases one entry of the grant, or `all`.
-    async fn give_back(self, all: bool) -> Result<bool, Error> {
+    async fn release_entries(self, all: bool) -> Result<bool, Error> {
         let proof = self.proof();
-        match self.end_by(ClientRequest::Release { proof, all }).await? {
+        match self
+            .send_end_request(ClientRequest::Release { proof, all })
+            .await?
+        {
             Answer::Released { already, .. } => Ok(already),
             _ => Err(Error::Confused),
         }
     }
 
     /// Sends a request that gives the grant back.
-    pub(crate) async fn end_by(mut self, ask: ClientRequest) -> Result<Answer, Error> {
+    pub(crate) async fn send_end_request(mut self, ask: ClientRequest) -> Result<Answer, Error> {
         let is_lost = matches!(self.news(), GrantEvent::Lost(_));
-        let asked = self.client.ask(ClientCall::Ask(ask)).await?;
+        let asked = self.client.start_call(ClientCall::Ask(ask)).await?;
         self.held = false; // before that, dropping the guard releases it
         if !is_lost {
-            return asked.end().await?.decided();
+            return asked.await_result().await?.into_answer();
         }
-        let answer = clock::timeout(PATIENCE_AFTER_LOSS, asked.end()).await;
-        answer.ok_or(Failed::TimedOut { sent: true })??.decided()
+        let answer = clock::timeout(TIMEOUT_AFTER_LOSS, asked.await_result()).await;
+        answer
+            .ok_or(Failed::TimedOut { sent: true })??
+            .into_answer()
     }
 
     /// Gives the lock to the waiting client with this ticket, ahead of the queue, so that no other
@@ -302,7 +315,7 @@ impl Guard {
     ///
     /// No server answered yet. The client releases the lock as soon as one does.
     pub async fn release_all(self) -> Result<bool, Error> {
-        self.give_back(true).await
+        self.release_entries(true).await
     }
 
     /// Keeps the lock after this process has ended. The client neither renews nor releases it: it
@@ -310,7 +323,8 @@ impl Guard {
     /// the returned proof.
     pub fn leave(mut self) -> Proof {
         self.held = false;
-        self.client.mention(DriverMessage::Forget(self.grant.fence));
+        self.client
+            .notify_driver(DriverMessage::Forget(self.grant.fence));
         self.proof()
     }
 }
@@ -326,7 +340,7 @@ struct GuardWatch {
 impl GuardWatch {
     /// Follows one lock of the claim, since all are lost together. `None` if too many guards follow
     /// events already.
-    fn of(guard: &Guard) -> Option<Self> {
+    fn for_guard(guard: &Guard) -> Option<Self> {
         let lock = Scope::Lock(guard.grant.key().clone());
         let after = EventId::end_of(guard.slot);
         Some(Self {
@@ -337,7 +351,7 @@ impl GuardWatch {
 }
 
 /// Waits until a server reports an event that ended the grant, or that it may have missed one.
-async fn happens_to(fence: Fence, told: &mut Option<GuardWatch>) {
+async fn wait_for_grant_end(fence: Fence, told: &mut Option<GuardWatch>) {
     let concerns = |transition: &LockEvent| {
         let ends = matches!(
             transition.what,
@@ -360,7 +374,7 @@ async fn happens_to(fence: Fence, told: &mut Option<GuardWatch>) {
 }
 
 /// Waits until a client waits for the lock, or the lock is not held under this fence any more.
-async fn is_wanted(client: Client, key: Key, fence: Fence) -> Result<(), Error> {
+async fn wait_until_contended(client: Client, key: Key, fence: Fence) -> Result<(), Error> {
     loop {
         let seen = client.inspect(key.clone()).await?;
         // The view shows only the first holders, so it may lack this grant.
@@ -389,7 +403,7 @@ impl Drop for Guard {
     fn drop(&mut self) {
         if self.held && !matches!(self.news(), GrantEvent::Lost(_)) {
             // A release would retry an item at once and for ever, if its worker always gives up.
-            self.client.mention(match self.grant.key().kind() {
+            self.client.notify_driver(match self.grant.key().kind() {
                 KeyKind::Channel => {
                     let proof = self.proof();
                     DriverMessage::Fail(

@@ -2,7 +2,7 @@
 
 use crate::driver::{
     self, CALLS_QUEUED_MAX, CallResult, DriverMessage, DriverOutputs, Handle, MESSAGES_QUEUED_MAX,
-    granted,
+    grants_in_message,
 };
 use crate::election::Election;
 use crate::error::Error;
@@ -14,7 +14,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use tenure_core::base::ids::{Fence, SessionId, TicketId, Version};
 use tenure_core::base::token::{Bound, PrivateKey, PublicKey, SessionText};
-use tenure_core::client::{CallId, ClientCall, Failed, HOLDS_MAX};
+use tenure_core::client::{CallId, ClientCall, Failed, HELD_GRANTS_MAX};
 use tenure_core::config::ConfigVersion;
 use tenure_core::node::input::{ClientRequest, Proof};
 use tenure_core::protocol::answer::{Answer, Grant};
@@ -28,7 +28,7 @@ use tenure_rt::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 
 /// How many guards of one client follow the events of their locks at the same time. Each takes one
 /// of the `CALLS_MAX` calls. The other guards learn of a loss with their next renewal.
-const TOLD_MAX: usize = 256;
+const GUARD_WATCHES_MAX: usize = 256;
 
 /// A client of the lock service. A clone is another handle of the same connection. When the last
 /// handle and all guards are gone, the client closes its session.
@@ -100,8 +100,8 @@ impl Client {
         let shown = driver::start(options, resumed, inbox, handles)?;
         let shared = HandleState {
             places: Arc::new(Semaphore::new(CALLS_QUEUED_MAX)),
-            guards: Arc::new(Semaphore::new(HOLDS_MAX)),
-            told: Arc::new(Semaphore::new(TOLD_MAX)),
+            guards: Arc::new(Semaphore::new(HELD_GRANTS_MAX)),
+            told: Arc::new(Semaphore::new(GUARD_WATCHES_MAX)),
             commands,
             next_call: AtomicU64::new(1),
             has_session,
@@ -116,7 +116,7 @@ impl Client {
 
     /// Another reference to the same connection, for guards, elections and watches. It does not
     /// count as a handle of the program.
-    pub(crate) fn inner(&self) -> Self {
+    pub(crate) fn internal_clone(&self) -> Self {
         Self {
             shared: Arc::clone(&self.shared),
             _handle: None,
@@ -124,7 +124,7 @@ impl Client {
     }
 
     /// The public key to which the client's tokens are bound, if it has one.
-    pub(crate) fn bound(&self) -> Option<Box<Bound>> {
+    pub(crate) fn key_binding(&self) -> Option<Box<Bound>> {
         let signature = None;
         let bound = |key| Box::new(Bound { key, signature });
         self.shared.key.map(bound)
@@ -133,15 +133,15 @@ impl Client {
     /// Begins a request for the lock with this path. Set its options, then call
     /// [`LockRequest::acquire`].
     pub fn lock(&self, path: &str) -> LockRequest {
-        self.request(Key::from_path(path))
+        self.new_lock_request(Key::from_path(path))
     }
 
     /// Begins a request for the lock with this key. See [`Self::lock`].
     pub fn lock_key(&self, key: Key) -> LockRequest {
-        self.request(Ok(key))
+        self.new_lock_request(Ok(key))
     }
 
-    pub(crate) fn request(&self, key: Result<Key, KeyError>) -> LockRequest {
+    pub(crate) fn new_lock_request(&self, key: Result<Key, KeyError>) -> LockRequest {
         LockRequest::new(self.clone(), key, self.shared.has_session)
     }
 
@@ -152,7 +152,7 @@ impl Client {
     ///
     /// The proof is wrong, or no server answered.
     pub async fn release(&self, proof: Proof) -> Result<bool, Error> {
-        match self.decide(ClientRequest::release(proof)).await? {
+        match self.submit_change(ClientRequest::release(proof)).await? {
             Answer::Released { already, .. } => Ok(already),
             _ => Err(Error::Confused),
         }
@@ -168,7 +168,10 @@ impl Client {
     /// client could not get everything that it waits for: then nothing changes. Or no server
     /// answered.
     pub async fn transfer(&self, proof: Proof, to: TicketId) -> Result<(), Error> {
-        match self.decide(ClientRequest::Transfer { proof, to }).await? {
+        match self
+            .submit_change(ClientRequest::Transfer { proof, to })
+            .await?
+        {
             Answer::Transferred { .. } => Ok(()),
             _ => Err(Error::Confused),
         }
@@ -203,7 +206,7 @@ impl Client {
         match (answer, token) {
             (Answer::Granted(grant), Some(token)) => {
                 let mut proof = Proof::of(&grant, token);
-                proof.bound = self.bound();
+                proof.bound = self.key_binding();
                 Ok(Some((grant, proof)))
             }
             (Answer::Converted { .. }, _) => Ok(None),
@@ -218,7 +221,7 @@ impl Client {
     ///
     /// The lock is not shared by permits (`codes::NO_PERMITS`), or no server answered.
     pub async fn resize(&self, key: Key, capacity: u32) -> Result<(), Error> {
-        self.decide(ClientRequest::Resize { key, capacity })
+        self.submit_change(ClientRequest::Resize { key, capacity })
             .await
             .map(drop)
     }
@@ -230,7 +233,7 @@ impl Client {
     ///
     /// The ticket does not wait any more (`codes::NO_SUCH_TICKET`), or no server answered.
     pub async fn cancel(&self, ticket: TicketId) -> Result<(), Error> {
-        self.decide(ClientRequest::Cancel { ticket })
+        self.submit_change(ClientRequest::Cancel { ticket })
             .await
             .map(drop)
     }
@@ -244,7 +247,7 @@ impl Client {
     /// The lock is not held under this fence; the lock is static and the request gives its holder
     /// time to finish (`codes::NOT_LEASED`); the request has no reason; or no server answered.
     pub async fn force_unlock(&self, force: Force) -> Result<Forced, Error> {
-        match self.decide(ClientRequest::Force(force)).await? {
+        match self.submit_change(ClientRequest::Force(force)).await? {
             Answer::Forced {
                 fence,
                 holder,
@@ -269,7 +272,7 @@ impl Client {
     /// There is no such session (`codes::NO_SUCH_SESSION`), the request has no reason, or no server
     /// answered.
     pub async fn kill_session(&self, kill: Kill) -> Result<Killed, Error> {
-        match self.decide(ClientRequest::Kill(kill)).await? {
+        match self.submit_change(ClientRequest::Kill(kill)).await? {
             Answer::Killed {
                 session,
                 identifier,
@@ -293,16 +296,19 @@ impl Client {
     /// Another client wrote since the expected version, the quota of the zone for written data is
     /// used up, or no server answered.
     pub async fn write(&self, write: Write) -> Result<Version, Error> {
-        self.write_as(write, None).await
+        self.write_with_proof(write, None).await
     }
 
-    pub(crate) async fn write_as(
+    pub(crate) async fn write_with_proof(
         &self,
         write: Write,
         proof: Option<Proof>,
     ) -> Result<Version, Error> {
         let write = Box::new(write);
-        match self.decide(ClientRequest::Write { write, proof }).await? {
+        match self
+            .submit_change(ClientRequest::Write { write, proof })
+            .await?
+        {
             Answer::Written { version } => Ok(version),
             _ => Err(Error::Confused),
         }
@@ -317,7 +323,7 @@ impl Client {
     /// A later holder passed the gate, the fence was never granted, or no server answered.
     pub async fn pass(&self, key: Key, fence: Fence) -> Result<(), Error> {
         let fence = Some(fence);
-        self.decide(ClientRequest::Pass { key, fence })
+        self.submit_change(ClientRequest::Pass { key, fence })
             .await
             .map(drop)
     }
@@ -329,7 +335,7 @@ impl Client {
     /// No server answered.
     pub async fn remove_gate(&self, key: Key) -> Result<(), Error> {
         let fence = None;
-        self.decide(ClientRequest::Pass { key, fence })
+        self.submit_change(ClientRequest::Pass { key, fence })
             .await
             .map(drop)
     }
@@ -345,7 +351,7 @@ impl Client {
 
     /// A leader election on the lock with this key.
     pub fn election_key(&self, key: Key) -> Election {
-        let client = self.inner();
+        let client = self.internal_clone();
         Election { client, key }
     }
 
@@ -368,7 +374,7 @@ impl Client {
         mark.ok_or(Error::Closed)
     }
 
-    /// The client's session as text, for [`Client::resume`]. It contains the session's secret, so
+    /// The client's session as text, for [`Client::resume_session`]. It contains the session's secret, so
     /// store it like a password. Waits until the session is open.
     ///
     /// # Errors
@@ -406,7 +412,7 @@ impl Client {
     pub async fn close_session(&self) -> Result<(), Error> {
         self.call(ClientCall::CloseSession)
             .await?
-            .decided()
+            .into_answer()
             .map(drop)
     }
 
@@ -424,19 +430,19 @@ impl Client {
         while ended.changed().await.is_ok() {}
     }
 
-    pub(crate) async fn decide(&self, ask: ClientRequest) -> Result<Answer, Error> {
-        self.call(ClientCall::Ask(ask)).await?.decided()
+    pub(crate) async fn submit_change(&self, ask: ClientRequest) -> Result<Answer, Error> {
+        self.call(ClientCall::Ask(ask)).await?.into_answer()
     }
 
     /// Makes a call and waits for its result. If the caller drops the future, a waiting claim
     /// leaves the queue.
     pub(crate) async fn call(&self, want: ClientCall) -> Result<CallResult, Error> {
-        self.ask(want).await?.end().await
+        self.start_call(want).await?.await_result().await
     }
 
     /// Passes a call to the client's task. The task makes it even if the caller does not wait for
     /// the result.
-    pub(crate) async fn ask(&self, want: ClientCall) -> Result<PendingCall, Error> {
+    pub(crate) async fn start_call(&self, want: ClientCall) -> Result<PendingCall, Error> {
         let place = Arc::clone(&self.shared.places).acquire_owned().await;
         let place = place.map_err(|_| Error::Closed)?;
         let call = CallId(self.shared.next_call.fetch_add(1, Ordering::Relaxed));
@@ -450,7 +456,7 @@ impl Client {
         let sent = self.shared.commands.send(command).await;
         sent.map_err(|_| Error::Closed)?;
         Ok(PendingCall {
-            client: self.inner(),
+            client: self.internal_clone(),
             call,
             answered,
             is_over: false,
@@ -470,7 +476,7 @@ impl Client {
 
     /// Sends a command that needs no answer. It never finds the queue full, which has room for one
     /// such command of each guard and each call.
-    pub(crate) fn mention(&self, command: DriverMessage) {
+    pub(crate) fn notify_driver(&self, command: DriverMessage) {
         let said = self.shared.commands.try_send(command);
         let is_lost = matches!(said, Err(TrySendError::Full(_)));
         debug_assert!(
@@ -491,7 +497,7 @@ pub(crate) struct PendingCall {
 
 impl PendingCall {
     /// Waits for the result of the call.
-    pub(crate) async fn end(mut self) -> Result<CallResult, Error> {
+    pub(crate) async fn await_result(mut self) -> Result<CallResult, Error> {
         let reply = (&mut self.answered).await;
         self.is_over = true;
         reply.map_err(|_| Error::Closed)?.map_err(Error::Failed)
@@ -509,12 +515,15 @@ impl Drop for PendingCall {
         let call = self.call;
         match self.answered.try_recv() {
             Ok(reply) => {
-                let grants = reply.iter().flat_map(|reply| granted(&reply.message));
+                let grants = reply
+                    .iter()
+                    .flat_map(|reply| grants_in_message(&reply.message));
                 for grant in grants {
-                    self.client.mention(DriverMessage::Release(grant.fence));
+                    self.client
+                        .notify_driver(DriverMessage::Release(grant.fence));
                 }
             }
-            Err(_) => self.client.mention(DriverMessage::Abandon(call)),
+            Err(_) => self.client.notify_driver(DriverMessage::Abandon(call)),
         }
     }
 }

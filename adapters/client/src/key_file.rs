@@ -37,14 +37,14 @@ impl KeyFile {
 }
 
 /// The cluster that an API key names, by the ID of its certificate authority.
-pub(crate) fn cluster_of(api_key: &str) -> Option<AuthorityId> {
+pub(crate) fn authority_id_in_key(api_key: &str) -> Option<AuthorityId> {
     let (_, authority) = api_key.rsplit_once('_')?;
     authority.parse().ok()
 }
 
 /// Waits until the file has another key than the last connection used. Dropping the future loses
 /// nothing.
-pub(crate) async fn is_replaced(file: &mut Option<KeyFile>) {
+pub(crate) async fn wait_until_replaced(file: &mut Option<KeyFile>) {
     let Some(file) = file else {
         return pending().await;
     };
@@ -53,7 +53,7 @@ pub(crate) async fn is_replaced(file: &mut Option<KeyFile>) {
         file.look_at = clock::now().plus(file.look_every);
         // A file that is being written may have a part of the key.
         let found = api_key_in(&file.path).ok();
-        if found.is_some_and(|key| key != file.used && cluster_of(&key).is_some()) {
+        if found.is_some_and(|key| key != file.used && authority_id_in_key(&key).is_some()) {
             return;
         }
     }

@@ -5,12 +5,12 @@ use std::future::{Future, pending};
 use std::ops::ControlFlow;
 use std::pin::Pin;
 use std::time::Duration;
-use tenure_core::client::{CONNECT_PATIENCE, Client, Input, LatencyProbe};
+use tenure_core::client::{CONNECT_TIMEOUT, Client, Input, LatencyProbe};
 use tenure_rt::net::Dialer;
 use tenure_rt::{clock, spawn};
 
 /// How long the measurement of one server may take.
-const PATIENCE: Duration = CONNECT_PATIENCE.saturating_mul(2);
+const TIMEOUT: Duration = CONNECT_TIMEOUT.saturating_mul(2);
 
 type BoxFuture<T> = Pin<Box<dyn Future<Output = T> + Send>>;
 
@@ -34,7 +34,11 @@ impl LatencyMonitor {
     }
 
     /// Waits for the next measurement of all endpoints. Dropping the future loses nothing.
-    pub(crate) async fn next(&mut self, client: &mut Client, way: (&Dialer, &[String])) -> Input {
+    pub(crate) async fn next_measurement(
+        &mut self,
+        client: &mut Client,
+        way: (&Dialer, &[String]),
+    ) -> Input {
         loop {
             self.step = match &mut self.step {
                 MeasurementPhase::Done => {
@@ -65,8 +69,8 @@ fn measure_all(
     (dialer, endpoints): (&Dialer, &[String]),
 ) -> BoxFuture<Vec<Option<Duration>>> {
     let start = |endpoint: &String| {
-        let measure = measure(client.probe(), dialer.clone(), endpoint.clone());
-        spawn(clock::timeout(PATIENCE, measure))
+        let measure = measure_round_trip(client.new_probe(), dialer.clone(), endpoint.clone());
+        spawn(clock::timeout(TIMEOUT, measure))
     };
     let tasks: Vec<_> = endpoints.iter().map(start).collect();
     Box::pin(async move {
@@ -78,8 +82,12 @@ fn measure_all(
     })
 }
 
-async fn measure(mut probe: LatencyProbe, dialer: Dialer, endpoint: String) -> Option<Duration> {
-    let mut stream = dialer.dial(&endpoint, CONNECT_PATIENCE).await.ok()?;
+async fn measure_round_trip(
+    mut probe: LatencyProbe,
+    dialer: Dialer,
+    endpoint: String,
+) -> Option<Duration> {
+    let mut stream = dialer.dial(&endpoint, CONNECT_TIMEOUT).await.ok()?;
     let (mut input, mut output) = (BytesMut::new(), BytesMut::new());
     while stream.read(&mut input).await.ok()? > 0 {
         if let ControlFlow::Break(round_trip) = probe.read(clock::now(), &mut input, &mut output) {

@@ -25,7 +25,7 @@ impl Client {
     /// # }
     /// ```
     pub fn limits(&self, pairs: &Key, permits: u32) -> LockRequest {
-        self.request(pairs.limited(permits))
+        self.new_lock_request(pairs.limited(permits))
     }
 
     /// Adds a limit, or changes its maximum. Returns whether it is new. `None` counts without a
@@ -44,7 +44,7 @@ impl Client {
     ) -> Result<bool, Error> {
         let name = name.to_owned();
         match self
-            .decide(ClientRequest::SetLimit { name, group, max })
+            .submit_change(ClientRequest::SetLimit { name, group, max })
             .await?
         {
             Answer::LimitSet { is_new } => Ok(is_new),
@@ -59,7 +59,10 @@ impl Client {
     /// There is no such limit (`codes::NO_SUCH_LIMIT`), or no server answered.
     pub async fn remove_limit(&self, name: &str) -> Result<u64, Error> {
         let name = name.to_owned();
-        match self.decide(ClientRequest::RemoveLimit { name }).await? {
+        match self
+            .submit_change(ClientRequest::RemoveLimit { name })
+            .await?
+        {
             Answer::LimitRemoved { overrides } => Ok(overrides),
             _ => Err(Error::Confused),
         }

@@ -68,7 +68,7 @@ impl LockRequest {
     }
 
     /// The same request for another first lock.
-    pub(crate) fn named(mut self, key: Key) -> Self {
+    pub(crate) fn with_first_key(mut self, key: Key) -> Self {
         self.key = Ok(key);
         self
     }
@@ -134,7 +134,7 @@ impl LockRequest {
 
     /// Also requests `permits` permits of each limit that applies to these pairs: the claim gets
     /// them and its locks, or nothing. See [`Client::limits`]. The pairs may be the grant's first
-    /// key, on which [`Guard::write`] writes; [`Client::write`] writes on any lock.
+    /// key, on which [`Guard::write`] writes; [`Client::write_metadata`] writes on any lock.
     pub fn limits(mut self, pairs: &Key, permits: u32) -> Self {
         self.beside.push((pairs.limited(permits), None));
         self
@@ -230,17 +230,17 @@ impl LockRequest {
     /// Another client has the lock ([`Error::is_held`]), or no server answered.
     pub async fn acquire(self) -> Result<Guard, Error> {
         match self.value.clone() {
-            Some(value) => Box::pin(self.acquire_with(value)).await,
-            None => Ok(self.granted().await?.0),
+            Some(value) => Box::pin(self.acquire_with_value(value)).await,
+            None => Ok(self.send_claim().await?.0),
         }
     }
 
-    async fn acquire_with(self, value: Bytes) -> Result<Guard, Error> {
+    async fn acquire_with_value(self, value: Bytes) -> Result<Guard, Error> {
         let (client, mut plain) = (self.client.clone(), self.clone());
         plain.value = None;
-        let (guard, _) = match self.granted().await {
+        let (guard, _) = match self.send_claim().await {
             // The cluster may be at a level without such claims. Any other cause shows again.
-            Err(error) if error.is(codes::INVALID) => plain.granted().await?,
+            Err(error) if error.is(codes::INVALID) => plain.send_claim().await?,
             granted => granted?,
         };
         // Servers of version 0.1 skip the value without a word.
@@ -256,10 +256,10 @@ impl LockRequest {
     }
 
     /// Makes the claim. A claim for an item of a work queue also gets that item.
-    pub(crate) async fn granted(self) -> Result<(Guard, Option<Box<ItemView>>), Error> {
+    pub(crate) async fn send_claim(self) -> Result<(Guard, Option<Box<ItemView>>), Error> {
         let (client, renew) = (self.client.clone(), self.renew);
         let value = self.value.clone().filter(|value| !value.is_empty());
-        let mut acquire = self.claim()?;
+        let mut acquire = self.into_acquire()?;
         if value.is_some() && acquire.may_have_value() {
             acquire.parts = acquire.parts.with_value(value);
         }
@@ -277,7 +277,7 @@ impl LockRequest {
         else {
             return Err(Error::Confused);
         };
-        let of = (client.inner(), place);
+        let of = (client.internal_clone(), place);
         Ok((Guard::new(of, grant, token, slot, news), item))
     }
 
@@ -290,13 +290,15 @@ impl LockRequest {
     /// No server answered.
     pub async fn explain(self) -> Result<Seen<Explained>, Error> {
         let client = self.client.clone();
-        client.explain(ClientRequest::Acquire(self.claim()?)).await
+        client
+            .explain(ClientRequest::Acquire(self.into_acquire()?))
+            .await
     }
 
-    fn claim(self) -> Result<Acquire, Error> {
+    fn into_acquire(self) -> Result<Acquire, Error> {
         Ok(Acquire {
             any: (!self.instead.is_empty()).then_some(0),
-            parts: self.parts()?,
+            parts: self.lock_set()?,
             life: self.life,
             wait_ms: millis(self.wait),
             holder: self.holder,
@@ -308,7 +310,7 @@ impl LockRequest {
     }
 
     /// The locks that the request names, each with its mode.
-    fn parts(&self) -> Result<LockSet, Error> {
+    fn lock_set(&self) -> Result<LockSet, Error> {
         let invalid = |detail| Error::Failed(Failed::Invalid(detail));
         if !self.instead.is_empty() && (self.overlaps || !self.beside.is_empty()) {
             let detail = "a claim for any one of several locks can't also take other locks or overlapping pairs";

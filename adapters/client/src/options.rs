@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tenure_core::base::ids::{ClusterId, TraceId};
 use tenure_core::base::token::{ApiKey, PrivateKey};
-use tenure_core::base::values::{bare, text};
+use tenure_core::base::values::{decode_text, trim_pasted};
 use tenure_core::client::{SessionSettings, Settings};
 use tenure_rt::clock::millis;
 use tenure_rt::net::Dialer;
@@ -17,10 +17,10 @@ pub(crate) use endpoints::Endpoints;
 mod endpoints;
 
 /// The default for [`Options::patience`].
-const PATIENCE: Duration = Duration::from_secs(30);
+const DEFAULT_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// How often a client reads the file of its API key.
-const LOOK_EVERY: Duration = Duration::from_secs(5);
+const KEY_FILE_POLL_INTERVAL: Duration = Duration::from_secs(5);
 
 /// The default for [`Options::measure_every`].
 const MEASURE_EVERY: Duration = Duration::from_secs(300);
@@ -70,7 +70,7 @@ impl Options {
                 servers: endpoints.len(),
                 cluster: None,
                 session: None,
-                patience: PATIENCE,
+                patience: DEFAULT_TIMEOUT,
                 key: None,
                 api_key: ApiKey::default(),
                 on_behalf_of: String::new(),
@@ -80,7 +80,7 @@ impl Options {
             endpoints,
             refusals: None,
             api_key_file: None,
-            look_every: LOOK_EVERY,
+            look_every: KEY_FILE_POLL_INTERVAL,
             dialer: Dialer::PLAIN,
             measure_every: Some(MEASURE_EVERY),
         }
@@ -205,8 +205,8 @@ pub fn api_key_in(file: &Path) -> io::Result<String> {
         io::Error::new(kind, format!("{file}: {error}"))
     };
     let bytes = std::fs::read(file).map_err(|error| said(error.kind(), &error))?;
-    let key = text(&bytes).map_err(|error| said(io::ErrorKind::InvalidData, &error))?;
-    match bare(key) {
+    let key = decode_text(&bytes).map_err(|error| said(io::ErrorKind::InvalidData, &error))?;
+    match trim_pasted(key) {
         // Without a key, a server on loopback would allow everything.
         "" => Err(said(io::ErrorKind::InvalidData, &"it has no API key")),
         key => Ok(key.to_owned()),

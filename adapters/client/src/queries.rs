@@ -162,7 +162,7 @@ impl Client {
     ///
     /// No server answered.
     pub async fn history(&self, query: EventQuery) -> Result<Seen<EventPage>, Error> {
-        self.event_page(ClientRequest::Read(Query::Events(query)))
+        self.fetch_event_page(ClientRequest::Read(Query::Events(query)))
             .await
     }
 
@@ -172,7 +172,7 @@ impl Client {
     ///
     /// No server answered.
     pub async fn history_stale(&self, query: EventQuery) -> Result<Seen<EventPage>, Error> {
-        self.event_page(ClientRequest::Stale(Query::Events(query)))
+        self.fetch_event_page(ClientRequest::Stale(Query::Events(query)))
             .await
     }
 
@@ -193,10 +193,13 @@ impl Client {
                 self.history(query).await?.value.upto
             }
         };
-        Ok(Watching::new(self.inner(), of, after))
+        Ok(Watching::new(self.internal_clone(), of, after))
     }
 
-    pub(crate) async fn event_page(&self, ask: ClientRequest) -> Result<Seen<EventPage>, Error> {
+    pub(crate) async fn fetch_event_page(
+        &self,
+        ask: ClientRequest,
+    ) -> Result<Seen<EventPage>, Error> {
         let is_stale = matches!(ask, ClientRequest::Stale(_) | ClientRequest::Watch(_));
         match self.call(ClientCall::Ask(ask)).await?.message {
             ServerMessage::Events { page, slot, stamp } => Ok(Seen {

@@ -97,7 +97,7 @@ impl PushRequest {
             attempts: self.attempts,
             retries_last: self.retries_last,
         };
-        match self.client.decide(push).await? {
+        match self.client.submit_change(push).await? {
             Answer::Pushed { item, replaced } => Ok(Pushed { item, replaced }),
             _ => Err(Error::Confused),
         }
@@ -157,7 +157,7 @@ impl Client {
     /// server answered.
     pub async fn retry_item(&self, queue: &str, item: ItemId) -> Result<(), Error> {
         let queue = Key::channel(queue, None)?;
-        self.decide(ClientRequest::RetryItem { queue, item })
+        self.submit_change(ClientRequest::RetryItem { queue, item })
             .await
             .map(drop)
     }
@@ -169,7 +169,7 @@ impl Client {
     /// The same as for [`Self::retry_item`].
     pub async fn drop_item(&self, queue: &str, item: ItemId) -> Result<(), Error> {
         let queue = Key::channel(queue, None)?;
-        self.decide(ClientRequest::DropItem { queue, item })
+        self.submit_change(ClientRequest::DropItem { queue, item })
             .await
             .map(drop)
     }
@@ -182,7 +182,7 @@ impl Client {
     pub async fn drop_failed_item(&self, queue: &str, item: ItemId) -> Result<(), Error> {
         let queue = Key::channel(queue, None)?;
         let remove = ClientRequest::DropFailedItem { queue, item };
-        self.decide(remove).await.map(drop)
+        self.submit_change(remove).await.map(drop)
     }
 
     /// Retries the failed items whose channels `selector` matches, or all failed ones, one after the
@@ -241,7 +241,7 @@ impl Client {
         }
         let (queue, mut changed) = (Key::channel(queue, None)?, Vec::new());
         for item in listed {
-            match self.decide(change(queue.clone(), item)).await {
+            match self.submit_change(change(queue.clone(), item)).await {
                 Ok(_) => changed.push(item),
                 Err(error) if error.is(codes::ITEM_TAKEN) || error.is(codes::NO_SUCH_ITEM) => {}
                 Err(error) => return Err(error),

@@ -67,7 +67,7 @@ impl Client {
             renewal,
             remaining_ms,
             ..
-        } = self.call(want).await?.decided()?
+        } = self.call(want).await?.into_answer()?
         else {
             return Err(Error::Confused);
         };

@@ -61,13 +61,13 @@ impl Client {
             for ((grant, token), news) in proved.zip(reply.news) {
                 after = grant.fence;
                 for _ in 0..grant.entered.max(1) {
-                    let of = (client.inner(), client.permit_for_guard()?);
+                    let of = (client.internal_clone(), client.permit_for_guard()?);
                     guards.push(Guard::new(of, grant.clone(), token, slot, news.clone()));
                 }
             }
             waiting.extend(contents.waiting); // only the first page has them
             if !contents.more {
-                client.mention(DriverMessage::Back);
+                client.notify_driver(DriverMessage::Back);
                 return Ok(Resumed {
                     client,
                     guards,

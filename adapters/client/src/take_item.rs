@@ -42,7 +42,7 @@ impl Client {
     /// ```
     pub fn take(&self, queue: &str) -> TakeRequest {
         TakeRequest {
-            request: self.request(Key::channel(queue, None)),
+            request: self.new_lock_request(Key::channel(queue, None)),
             queue: queue.to_owned(),
             selector: None,
             order: ChannelOrder::default(),
@@ -95,8 +95,8 @@ impl TakeRequest {
     /// No item was ready in time (`codes::NO_ITEM`), or no server answered.
     pub async fn acquire(self) -> Result<ItemGuard, Error> {
         let parts = LockSet::next_item(&self.queue, self.selector.as_ref(), self.order)?;
-        let request = self.request.named(parts.first().key.clone());
-        let (guard, item) = request.granted().await?;
+        let request = self.request.with_first_key(parts.first().key.clone());
+        let (guard, item) = request.send_claim().await?;
         // The answer to a repeated request has no item if the grant has ended since.
         let item = *item.ok_or(Failed::TooLate)?;
         Ok(ItemGuard { guard, item })
@@ -128,7 +128,7 @@ impl ItemGuard {
     pub async fn done(self) -> Result<(), Error> {
         let proof = self.guard.proof();
         self.guard
-            .end_by(ClientRequest::Complete { proof })
+            .send_end_request(ClientRequest::Complete { proof })
             .await
             .map(drop)
     }
@@ -160,7 +160,7 @@ impl ItemGuard {
         let fitting = ends.take_while(|(end, _)| *end <= REASON_BYTES_MAX);
         let reason = fitting.map(|(_, letter)| letter).collect();
         let report = ClientRequest::fail_attempt(self.guard.proof(), exit_status, reason);
-        match self.guard.end_by(report).await? {
+        match self.guard.send_end_request(report).await? {
             Answer::AttemptFailed { retry_ms, .. } => Ok(retry_ms.map(Duration::from_millis)),
             _ => Err(Error::Confused),
         }

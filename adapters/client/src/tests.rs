@@ -27,17 +27,17 @@ mod server;
 mod transfer;
 mod watch;
 
-const PATIENCE: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
 /// When a test counts as hung. Some compute for seconds, and a busy machine gives them a tenth of a core.
 const HUNG_AFTER: Duration = Duration::from_secs(120);
 
 /// Runs a test with a time limit.
 fn test<F: Future<Output = ()>>(body: F) {
-    let body = clock_bound(body);
+    let body = with_time_limit(body);
     block_on(body).expect("the runtime starts");
 }
 
-async fn clock_bound<F: Future<Output = ()>>(body: F) {
+async fn with_time_limit<F: Future<Output = ()>>(body: F) {
     let done = clock::timeout(HUNG_AFTER, body).await;
     assert!(done.is_some(), "the test hangs");
 }
@@ -148,9 +148,9 @@ fn a_waiter_gets_the_lock_when_its_holder_drops_it() {
         let (alice, bob) = (client(&server), client(&server));
         let guard = alice.lock("x").acquire().await.expect("it is free");
         let fence = guard.fence();
-        let waits = bob.lock("x").wait(PATIENCE);
+        let waits = bob.lock("x").wait(TIMEOUT);
         let waits = spawn(async move { waits.acquire().await });
-        until(&alice, "x", |view| view.waiting == 1).await;
+        wait_for_lock(&alice, "x", |view| view.waiting == 1).await;
         drop(guard);
         let guard = waits.await.expect("the task lives").expect("it is granted");
         assert!(guard.fence() > fence);
@@ -158,7 +158,7 @@ fn a_waiter_gets_the_lock_when_its_holder_drops_it() {
 }
 
 /// Reads the lock until it is as expected.
-async fn until(client: &Client, name: &str, good: impl Fn(&crate::LockView) -> bool) {
+async fn wait_for_lock(client: &Client, name: &str, good: impl Fn(&crate::LockView) -> bool) {
     loop {
         let seen = client
             .inspect(path(name))
@@ -177,11 +177,11 @@ fn a_claim_whose_future_is_dropped_leaves_its_queue() {
         let server = Server::start().await;
         let (alice, bob) = (client(&server), client(&server));
         let _guard = alice.lock("x").acquire().await.expect("it is free");
-        let waits = bob.lock("x").wait(PATIENCE);
+        let waits = bob.lock("x").wait(TIMEOUT);
         let waits = spawn(async move { waits.acquire().await });
-        until(&alice, "x", |view| view.waiting == 1).await;
+        wait_for_lock(&alice, "x", |view| view.waiting == 1).await;
         waits.abort();
-        until(&alice, "x", |view| view.waiting == 0).await;
+        wait_for_lock(&alice, "x", |view| view.waiting == 0).await;
         // Bob's connection still works.
         assert!(bob.lock("y").acquire().await.is_ok());
     });
@@ -193,9 +193,9 @@ fn a_client_that_finishes_leaves_nothing_behind() {
         let server = Server::start().await;
         let (alice, bob) = (client(&server), client(&server));
         let _guard = alice.lock("x").acquire().await.expect("it is free");
-        let waits = bob.lock("x").wait(PATIENCE);
+        let waits = bob.lock("x").wait(TIMEOUT);
         let waits = spawn(async move { waits.acquire().await });
-        until(&alice, "x", |view| view.waiting == 1).await;
+        wait_for_lock(&alice, "x", |view| view.waiting == 1).await;
         let other = bob.lock("y").acquire().await.expect("it is free");
         waits.abort();
         drop(other);
@@ -265,7 +265,7 @@ fn the_last_handle_closes_the_session() {
         let guard = client.lock("x").acquire().await.expect("it is free");
         guard.leave();
         drop(client);
-        until(&other, "x", |view| view.holders.is_empty()).await;
+        wait_for_lock(&other, "x", |view| view.holders.is_empty()).await;
     });
 }
 
@@ -293,10 +293,10 @@ fn a_broken_connection_is_made_again_and_nothing_is_lost() {
         let guard = client.lock("x").acquire().await.expect("it is free");
         let call = {
             let client = client.clone();
-            spawn(async move { client.lock("x").wait(PATIENCE).acquire().await })
+            spawn(async move { client.lock("x").wait(TIMEOUT).acquire().await })
         };
-        until(&client, "x", |view| view.waiting == 1).await;
-        server.cut_all();
+        wait_for_lock(&client, "x", |view| view.waiting == 1).await;
+        server.disconnect_all();
         let seen = client
             .inspect(path("x"))
             .await
@@ -319,9 +319,9 @@ fn a_waiter_is_told_that_the_queue_moves() {
         let mut waiting = Vec::new();
         for already in 1..=2 {
             let session = session.clone();
-            let call = async move { session.lock("x").wait(PATIENCE).acquire().await };
+            let call = async move { session.lock("x").wait(TIMEOUT).acquire().await };
             waiting.push(spawn(call));
-            until(&client(&server), "x", |view| view.waiting == already).await;
+            wait_for_lock(&client(&server), "x", |view| view.waiting == already).await;
         }
         let seen = session.inspect(path("x")).await.expect("it answers");
         let last = seen.value.waiters[1].ticket;
@@ -435,14 +435,14 @@ fn another_configuration_is_noticed_with_the_next_keep_alive() {
         let client = in_session(&server, 1_000);
         let known = client.config_moved(None).await;
         let known = known.expect("a server says hello");
-        assert_eq!(known, server.config().shared().mark());
+        assert_eq!(known, server.config().shared().version());
         let (before, change) = (server.config(), Change::Policy(Policy::default()));
         let at = tenure_core::base::ids::Slot::new(5);
         let shared = before.shared();
         let shared = shared.apply(at, ClusterTime::ZERO, "ann", known.change, &change);
         let shared = shared.expect("no other client changes anything");
-        let after = shared.mark();
-        server.learns(Config::of(before.me(), shared).expect("it is a member"));
+        let after = shared.version();
+        server.set_config(Config::from_shared(before.me(), shared).expect("it is a member"));
         let moved = client.config_moved(Some(known)).await;
         assert_eq!(moved.expect("the client lives"), after);
         assert_eq!(client.config(), Some(after));

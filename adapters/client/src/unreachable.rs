@@ -26,12 +26,12 @@ impl UnreachableDetector {
 
     /// A server answered. So refusals do not count from here on: the servers may only be away for a
     /// while.
-    pub(crate) const fn end(&mut self) {
+    pub(crate) const fn on_server_answered(&mut self) {
         self.patience = None;
     }
 
     /// Counts a failed connection. Returns whether to give up.
-    pub(crate) fn add(&mut self, error: &io::Error, now: HostTime) -> bool {
+    pub(crate) fn on_connect_error(&mut self, error: &io::Error, now: HostTime) -> bool {
         self.in_a_row = match error.kind() {
             io::ErrorKind::ConnectionRefused => self.in_a_row + 1,
             _ => 0,

@@ -71,7 +71,7 @@ impl Watching {
                     wait_ms: WAIT_MS,
                 });
                 let client = self.client.clone();
-                Box::pin(async move { client.event_page(ask).await })
+                Box::pin(async move { client.fetch_event_page(ask).await })
             });
             let answered = asked.await;
             self.asked = None;

@@ -28,21 +28,20 @@ impl ActiveSegment {
         self.number
     }
 
-    /// The open file, and its path.
-    pub(crate) fn place(&self) -> (&File, &Path) {
+    pub(crate) fn file_and_path(&self) -> (&File, &Path) {
         (&self.file, &self.path)
     }
 
     /// Puts a group into the page cache.
-    pub(crate) fn store(&self, group: &WriteGroup) -> io::Result<()> {
-        store_by(group, |slices, offset| {
+    pub(crate) fn write_group(&self, group: &WriteGroup) -> io::Result<()> {
+        write_head_last(group, |slices, offset| {
             Ok(retry_on_intr(|| pwritev(&self.file, slices, offset))?)
         })
     }
 
     /// Redirects writes and syncs to another file, for tests.
     #[cfg(test)]
-    pub(crate) fn break_file(&mut self, file: File) {
+    pub(crate) fn redirect_file(&mut self, file: File) {
         self.file = Arc::new(file);
     }
 }
@@ -52,7 +51,7 @@ impl ActiveSegment {
 ///
 /// The first write consists of whole pages, so the kernel need not read any of them from the disk, even
 /// if it has reclaimed them.
-fn store_by(
+fn write_head_last(
     group: &WriteGroup,
     mut write: impl FnMut(&[IoSlice<'_>], u64) -> io::Result<usize>,
 ) -> io::Result<()> {
@@ -68,14 +67,14 @@ fn store_by(
         }
         Ok(())
     };
-    let (first, others) = group.halves();
+    let (first, others) = group.split_first_word();
     write_all(&mut [IoSlice::new(&[0; 8]), IoSlice::new(others)])?;
     write_all(&mut [IoSlice::new(&first)])
 }
 
 #[cfg(test)]
 mod tests {
-    use super::store_by;
+    use super::write_head_last;
     use tenure_core::base::ids::{RecordNo, SegmentNo};
     use tenure_core::wal::writer::WriteGroup;
 
@@ -89,7 +88,7 @@ mod tests {
         };
         for most in [8, 1000, 4096, 8192] {
             let mut file = vec![0; 3 * 4096];
-            let stored = store_by(&group, |slices, offset| {
+            let stored = write_head_last(&group, |slices, offset| {
                 let bytes = slices.iter().flat_map(|slice| slice.iter()).take(most);
                 let places = file[offset as usize..].iter_mut().zip(bytes);
                 let written = places.map(|(place, byte)| *place = *byte).count();

@@ -21,7 +21,7 @@ pub struct Counters {
 }
 
 impl Counters {
-    pub(crate) fn synced(&mut self, bytes: u64, took: Duration) {
+    pub(crate) fn record_sync(&mut self, bytes: u64, took: Duration) {
         self.syncs += 1;
         self.bytes += bytes;
         self.sync_time += took;
@@ -45,23 +45,23 @@ impl DiskUsage {
     /// # Errors
     ///
     /// The directory or one of its folders can't be read.
-    pub fn in_dir(dir: &Path) -> Result<Self, DiskError> {
+    pub fn measure(dir: &Path) -> Result<Self, DiskError> {
         Ok(Self {
-            log: bytes_in(&dir.join(segments::FOLDER))?,
-            snapshots: bytes_in(&dir.join(snapshots::FOLDER))?
-                + bytes_in(&dir.join(snapshots::UNFINISHED))?,
-            free: free_in(dir).map_err(DiskError::io("measured", dir))?,
+            log: used_bytes(&dir.join(segments::FOLDER))?,
+            snapshots: used_bytes(&dir.join(snapshots::FOLDER))?
+                + used_bytes(&dir.join(snapshots::UNFINISHED))?,
+            free: free_bytes(dir).map_err(DiskError::io("measured", dir))?,
         })
     }
 }
 
 /// The free bytes of the file system of `folder`, for users other than root.
-pub(crate) fn free_in(folder: &Path) -> io::Result<u64> {
+pub(crate) fn free_bytes(folder: &Path) -> io::Result<u64> {
     let found = statvfs(folder)?;
     Ok(found.f_bavail.saturating_mul(found.f_frsize))
 }
 
-fn bytes_in(folder: &Path) -> Result<u64, DiskError> {
+fn used_bytes(folder: &Path) -> Result<u64, DiskError> {
     let files = files::list(folder)?.into_iter();
     // Skips files that are removed meanwhile.
     let sizes = files.filter_map(|file| file.metadata().ok());

@@ -22,11 +22,11 @@ impl DirectoryLock {
     /// Another process has locked it, or a system call failed.
     pub fn take(dir: &Path) -> Result<Self, DiskError> {
         let mut lock = Self(Vec::new());
-        lock.add(dir, dir, File::open(dir), File::try_lock)?;
+        lock.lock_file(dir, dir, File::open(dir), File::try_lock)?;
         let (path, mut options) = (dir.join(NAME), OpenOptions::new());
         options.create(true).truncate(false).write(true);
         let opened = options.mode(FILE_MODE).open(&path);
-        lock.add(dir, &path, opened, File::try_lock)?;
+        lock.lock_file(dir, &path, opened, File::try_lock)?;
         Ok(lock)
     }
 
@@ -34,21 +34,21 @@ impl DirectoryLock {
     /// too: on NFS an exclusive lock needs a file that is open for writing (flock(2)).
     pub(crate) fn take_for_reading(dir: &Path) -> Result<Self, DiskError> {
         let mut lock = Self(Vec::new());
-        lock.add(dir, dir, File::open(dir), File::try_lock_shared)?;
+        lock.lock_file(dir, dir, File::open(dir), File::try_lock_shared)?;
         let path = dir.join(NAME);
         match File::open(&path) {
             Err(error) if error.kind() == ErrorKind::NotFound => {}
-            opened => lock.add(dir, &path, opened, File::try_lock_shared)?,
+            opened => lock.lock_file(dir, &path, opened, File::try_lock_shared)?,
         }
         Ok(lock)
     }
 
     /// Locks nothing.
-    pub(crate) const fn none() -> Self {
+    pub(crate) const fn unlocked() -> Self {
         Self(Vec::new())
     }
 
-    fn add(
+    fn lock_file(
         &mut self,
         dir: &Path,
         path: &Path,

@@ -64,11 +64,11 @@ const KEEPS: Duration = Duration::from_secs(2);
 
 impl DiskState {
     /// Passes on the result of a write or a sync. After an error the disk refuses every call.
-    pub(crate) fn or_fail<T>(&self, result: Result<T, DiskError>) -> Result<T, DiskError> {
+    pub(crate) fn fail_on_error<T>(&self, result: Result<T, DiskError>) -> Result<T, DiskError> {
         result.inspect_err(|_| self.failed.store(true, Ordering::SeqCst))
     }
 
-    pub(crate) fn check(&self) -> Result<(), DiskError> {
+    pub(crate) fn check_not_failed(&self) -> Result<(), DiskError> {
         if self.failed.load(Ordering::SeqCst) {
             return Err(DiskError::Failed);
         }
@@ -87,17 +87,17 @@ impl DiskState {
         *lock(&self.unsynced) = group;
     }
 
-    pub(crate) fn snapshot_is_durable(&self, slot: Slot) {
+    pub(crate) fn on_snapshot_durable(&self, slot: Slot) {
         self.newest_snapshot.fetch_max(slot.get(), Ordering::SeqCst);
     }
 
     /// Sets when a snapshot was last written to. `None` means that it is finished or given up.
-    pub(crate) fn keeps(&self, at: Option<Instant>) {
+    pub(crate) fn set_snapshot_write_time(&self, at: Option<Instant>) {
         *lock(&self.kept_at) = at;
     }
 
     /// Whether a snapshot is being written. If space is scarce, it goes before a spare segment.
-    pub(crate) fn is_keeping(&self) -> bool {
+    pub(crate) fn is_writing_snapshot(&self) -> bool {
         lock(&self.kept_at).is_some_and(|at| at.elapsed() < KEEPS)
     }
 
@@ -137,8 +137,12 @@ impl SuperblockWriter {
     /// # Errors
     ///
     /// The disk failed, or another change has the superblock, which is a mistake of the caller.
-    pub fn promise(&self, ballot: Ballot, membership: Option<Membership>) -> Result<(), DiskError> {
-        self.change(|durable| durable.promise(ballot, membership))?;
+    pub fn store_promise(
+        &self,
+        ballot: Ballot,
+        membership: Option<Membership>,
+    ) -> Result<(), DiskError> {
+        self.apply_change(|durable| durable.promise(ballot, membership))?;
         self.shared.counters().promises += 1;
         Ok(())
     }
@@ -147,19 +151,19 @@ impl SuperblockWriter {
     ///
     /// # Errors
     ///
-    /// As for [`SuperblockWriter::promise`].
+    /// As for [`SuperblockWriter::store_promise`].
     pub fn store_level(&self, level: Level) -> Result<(), DiskError> {
-        self.change(|durable| durable.store_level(level))
+        self.apply_change(|durable| durable.store_level(level))
     }
 
-    fn change(
+    fn apply_change(
         &self,
         change: impl FnOnce(DurableSuperblock) -> PendingSuperblock,
     ) -> Result<(), DiskError> {
-        self.shared.check()?;
+        self.shared.check_not_failed()?;
         let before = self.shared.superblock().take();
         let pending = change(before.ok_or(DiskError::SuperblockAway)?);
-        let after = self.shared.or_fail(self.file.write(pending))?;
+        let after = self.shared.fail_on_error(self.file.write(pending))?;
         *self.shared.superblock() = Some(after);
         Ok(())
     }
@@ -173,16 +177,16 @@ impl Disk {
     /// There is no room for the next segment ([`DiskError::Full`]), and nothing was appended; the
     /// disk failed; or the group is full (`DiskError::Append`): seal it, sync, and try again.
     pub fn append(&mut self, number: RecordNo, record: &Record) -> Result<(), DiskError> {
-        self.check()?;
+        self.check_not_failed()?;
         if self.writer.may_need_next_segment(payload_bytes(record)) {
-            self.need_segment()?;
+            self.wait_for_segment()?;
         }
         Ok(self.writer.append(number, record)?)
     }
 
     /// Whether [`Disk::append`] with this record, or [`Disk::seal`] for a trailing seal, would wait for
     /// a segment that is still being made.
-    pub fn waits_for_segment(&mut self, record: Option<&Record>) -> bool {
+    pub fn is_segment_pending(&mut self, record: Option<&Record>) -> bool {
         let payload = record.map_or(0, payload_bytes);
         self.writer.may_need_next_segment(payload) && self.spares.is_next_unfinished()
     }
@@ -194,7 +198,7 @@ impl Disk {
     ///
     /// The previous group is not synced yet, or the disk failed.
     pub fn seal(&mut self) -> Result<SealedWrite, DiskError> {
-        self.shared.check()?;
+        self.shared.check_not_failed()?;
         if lock(&self.shared.unsynced).is_some() {
             return Err(DiskError::NotSynced);
         }
@@ -206,7 +210,7 @@ impl Disk {
         let write = group.map(|group| self.plan_write(group)).transpose();
         Ok(SealedWrite {
             // The writer has already counted the group, so it can't be sealed again.
-            write: self.shared.or_fail(write)?,
+            write: self.shared.fail_on_error(write)?,
             shared: Arc::clone(&self.shared),
         })
     }
@@ -220,17 +224,17 @@ impl Disk {
         }
     }
 
-    /// [`SuperblockWriter::promise`], on this thread.
+    /// [`SuperblockWriter::store_promise`], on this thread.
     ///
     /// # Errors
     ///
     /// As there.
-    pub fn promise(
+    pub fn store_promise(
         &mut self,
         ballot: Ballot,
         membership: Option<Membership>,
     ) -> Result<(), DiskError> {
-        self.superblock_writer().promise(ballot, membership)
+        self.superblock_writer().store_promise(ballot, membership)
     }
 
     /// Plans to read entries in a row, from slot `from` to `upto` at most, as many as fit into one
@@ -241,11 +245,11 @@ impl Disk {
     ///
     /// The disk failed.
     pub fn plan_read(&self, from: Slot, upto: Slot) -> Result<LogRead, DiskError> {
-        self.shared.check()?;
+        self.shared.check_not_failed()?;
         Ok(LogRead {
             dir: self.dir.clone(),
             segments: self.segments.clone(),
-            plan: self.writer.index().plan(from, upto),
+            plan: self.writer.index().plan_read(from, upto),
             unsynced: lock(&self.shared.unsynced).clone(),
         })
     }
@@ -258,12 +262,12 @@ impl Disk {
     ///
     /// The disk failed, or a file that the server writes to was removed.
     pub fn space(&mut self) -> Result<DiskSpace, DiskError> {
-        self.check()?;
+        self.check_not_failed()?;
         if self.names_checked_at.elapsed() >= CHECK_NAMES_EVERY {
             self.names_checked_at = Instant::now();
-            self.shared.or_fail(self.check_names())?;
+            self.shared.fail_on_error(self.check_files_in_place())?;
         }
-        let is_low = self.spares.are_low();
+        let is_low = self.spares.is_low();
         Ok(if is_low {
             DiskSpace::Low
         } else {
@@ -279,8 +283,8 @@ impl Disk {
     ///
     /// The disk failed.
     pub fn close(&mut self) -> Result<(), DiskError> {
-        self.spares.wait();
-        self.check()
+        self.spares.wait_for_creation();
+        self.check_not_failed()
     }
 
     /// The superblock. `None` while a change has it, and after a failed write.
@@ -295,13 +299,13 @@ impl Disk {
     }
 
     /// A reader for [`Disk::counters`] that works on any thread.
-    pub fn counting(&self) -> CounterReader {
+    pub fn counter_reader(&self) -> CounterReader {
         CounterReader(Arc::clone(&self.shared))
     }
 
     fn trailing_seal(&mut self) -> Result<Option<WriteGroup>, DiskError> {
         if self.writer.may_need_next_segment(0) {
-            match self.need_segment() {
+            match self.wait_for_segment() {
                 Err(error) if error.is_full() => return Ok(None),
                 needed => needed?,
             }
@@ -310,20 +314,20 @@ impl Disk {
     }
 
     /// Reports any failure so far, also of the thread that makes segments.
-    fn check(&mut self) -> Result<(), DiskError> {
-        self.shared.check()?;
-        self.shared.or_fail(self.spares.check())
+    fn check_not_failed(&mut self) -> Result<(), DiskError> {
+        self.shared.check_not_failed()?;
+        self.shared.fail_on_error(self.spares.check_sync_failure())
     }
 
-    fn check_names(&self) -> Result<(), DiskError> {
+    fn check_files_in_place(&self) -> Result<(), DiskError> {
         self.superblock_file.check_in_place()?;
-        check_in_place(self.active.place())?;
+        check_in_place(self.active.file_and_path())?;
         self.end_file.check_in_place()
     }
 
-    fn need_segment(&mut self) -> Result<(), DiskError> {
-        match self.spares.need() {
-            Err(error) if error.is_failed_sync() => self.shared.or_fail(Err(error)),
+    fn wait_for_segment(&mut self) -> Result<(), DiskError> {
+        match self.spares.wait_for_next() {
+            Err(error) if error.is_failed_sync() => self.shared.fail_on_error(Err(error)),
             needed => needed,
         }
     }
@@ -331,7 +335,7 @@ impl Disk {
     fn plan_write(&mut self, group: WriteGroup) -> Result<GroupWrite, DiskError> {
         let mut previous = None;
         if group.segment != self.active.number() {
-            let (number, file) = self.spares.take()?;
+            let (number, file) = self.spares.take_next()?;
             assert!(number == group.segment, "segments are used in their order");
             let next = ActiveSegment::new(number, file, &self.segments);
             previous = Some(std::mem::replace(&mut self.active, next));
@@ -352,7 +356,7 @@ impl Disk {
 impl Drop for Disk {
     fn drop(&mut self) {
         // Before the lock is released, so that no other process finds an unfinished segment.
-        self.spares.wait();
+        self.spares.wait_for_creation();
     }
 }
 

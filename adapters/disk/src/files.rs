@@ -50,8 +50,8 @@ impl TracedFs {
     }
 
     /// Reports that a group was stored into the active segment.
-    pub(crate) fn stored(&self, path: &Path, offset: u64, bytes: Bytes) {
-        self.tell(|| FileEvent::Stored {
+    pub(crate) fn trace_group_write(&self, path: &Path, offset: u64, bytes: Bytes) {
+        self.trace_event(|| FileEvent::Stored {
             path: path.to_owned(),
             offset,
             bytes,
@@ -64,7 +64,7 @@ impl TracedFs {
         let made = options.read(true).write(true).create(true).truncate(true);
         let made = made.mode(FILE_MODE).open(path);
         let file = made.map_err(DiskError::io("made", path))?;
-        self.tell(|| FileEvent::Created(path.to_owned()));
+        self.trace_event(|| FileEvent::Created(path.to_owned()));
         Ok(file)
     }
 
@@ -76,7 +76,7 @@ impl TracedFs {
     ) -> Result<(), DiskError> {
         let written = file.write_all_at(bytes, offset);
         written.map_err(DiskError::io("written", path))?;
-        self.tell(|| FileEvent::Written {
+        self.trace_event(|| FileEvent::Written {
             path: path.to_owned(),
             offset,
             bytes: Bytes::copy_from_slice(bytes),
@@ -87,13 +87,13 @@ impl TracedFs {
     /// Waits until everything that was written to a file is durable.
     pub(crate) fn sync(&self, (file, path): (&File, &Path)) -> Result<(), DiskError> {
         file.sync_data().map_err(DiskError::io(SYNCED, path))?;
-        self.tell(|| FileEvent::FileSynced(path.to_owned()));
+        self.trace_event(|| FileEvent::FileSynced(path.to_owned()));
         Ok(())
     }
 
     pub(crate) fn rename(&self, from: &Path, to: &Path) -> Result<(), DiskError> {
         fs::rename(from, to).map_err(DiskError::io("renamed", from))?;
-        self.tell(|| FileEvent::Renamed {
+        self.trace_event(|| FileEvent::Renamed {
             from: from.to_owned(),
             to: to.to_owned(),
         });
@@ -104,7 +104,7 @@ impl TracedFs {
     pub(crate) fn sync_folder(&self, folder: &Path) -> Result<(), DiskError> {
         let synced = File::open(folder).and_then(|folder| folder.sync_all());
         synced.map_err(DiskError::io(SYNCED, folder))?;
-        self.tell(|| FileEvent::FolderSynced(folder.to_owned()));
+        self.trace_event(|| FileEvent::FolderSynced(folder.to_owned()));
         Ok(())
     }
 
@@ -115,12 +115,12 @@ impl TracedFs {
             Err(error) if error.kind() == io::ErrorKind::NotFound => {}
             Err(error) => return Err(DiskError::io("removed", path)(error)),
         }
-        self.tell(|| FileEvent::Removed(path.to_owned()));
+        self.trace_event(|| FileEvent::Removed(path.to_owned()));
         Ok(())
     }
 
     /// Reports an operation to the test, if there is one.
-    fn tell(&self, what: impl FnOnce() -> FileEvent) {
+    fn trace_event(&self, what: impl FnOnce() -> FileEvent) {
         if let Some(trace) = &self.trace {
             // The disk goes on when the test has stopped listening.
             drop(trace.send(what()));

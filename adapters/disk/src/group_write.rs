@@ -46,11 +46,11 @@ impl SealedWrite {
     ///
     /// The group may be lost after a crash. The disk refuses every later call: stop the server.
     pub fn sync(self) -> Result<Option<RecordNo>, DiskError> {
-        self.shared.check()?;
+        self.shared.check_not_failed()?;
         let Some(write) = self.write else {
             return Ok(None);
         };
-        self.shared.or_fail(write.run(&self.shared))?;
+        self.shared.fail_on_error(write.run(&self.shared))?;
         self.shared.set_unsynced(None);
         Ok(Some(write.group.through))
     }
@@ -58,17 +58,18 @@ impl SealedWrite {
 
 impl GroupWrite {
     fn run(&self, shared: &DiskState) -> Result<(), DiskError> {
-        let (group, place @ (_, path)) = (&self.group, self.segment.place());
+        let (group, place @ (_, path)) = (&self.group, self.segment.file_and_path());
         if self.previous.is_some() {
             check_in_place(place)?;
         }
-        let stored = self.segment.store(group);
+        let stored = self.segment.write_group(group);
         stored.map_err(DiskError::io("written", path))?;
-        self.files.stored(path, group.offset, group.bytes.clone());
+        self.files
+            .trace_group_write(path, group.offset, group.bytes.clone());
         let began = Instant::now();
         self.files.sync(place)?;
         let bytes = u64::try_from(group.bytes.len()).unwrap_or(u64::MAX);
-        shared.counters().synced(bytes, began.elapsed());
+        shared.counters().record_sync(bytes, began.elapsed());
         self.end_file.record(self.end, shared.newest_snapshot())?;
         if group.offset == 0 {
             self.end_file.sync()?;

@@ -34,13 +34,13 @@ impl LogRead {
                 Some((last, file)) if last == number => file,
                 Some(_) | None => self.segments.open(number)?,
             };
-            self.read(&piece, &file)?;
+            self.read_piece(&piece, &file)?;
             open = Some((number, file));
         }
         Ok(self.plan.finish())
     }
 
-    fn read(&mut self, piece: &LogPiece, file: &File) -> Result<(), DiskError> {
+    fn read_piece(&mut self, piece: &LogPiece, file: &File) -> Result<(), DiskError> {
         let (number, end) = (piece.segment, piece.offset + piece.len);
         // That group is the last one of the log, so it is the end of its piece.
         let unsynced = self.unsynced.as_ref();
@@ -51,7 +51,9 @@ impl LogRead {
             let from = piece.offset.saturating_sub(group.offset);
             [&synced, &group.bytes[from as usize..]].concat()
         });
-        let taken = self.plan.take(piece, joined.as_deref().unwrap_or(&synced));
+        let taken = self
+            .plan
+            .collect_entries(piece, joined.as_deref().unwrap_or(&synced));
         taken.map_err(DiskError::damaged(&self.dir))
     }
 }

@@ -35,17 +35,17 @@ impl Mapping {
     /// or the cause. The signal remains possible if another program shortens the file, or if a page is
     /// reclaimed and then unreadable.
     pub(crate) fn new(file: &File, offset: u64, len: usize) -> io::Result<Self> {
-        Self::populated(file, offset, len).or_else(|_| Self::copy(file, offset, len))
+        Self::map_populated(file, offset, len).or_else(|_| Self::read_copy(file, offset, len))
     }
 
     /// Reads the same bytes into memory of their own.
-    pub(crate) fn copy(file: &File, offset: u64, len: usize) -> io::Result<Self> {
+    pub(crate) fn read_copy(file: &File, offset: u64, len: usize) -> io::Result<Self> {
         let mut map = MmapMut::map_anon(len)?;
         file.read_exact_at(&mut map, offset)?;
         map.make_read_only().map(Self)
     }
 
-    fn populated(file: &File, offset: u64, len: usize) -> io::Result<Self> {
+    fn map_populated(file: &File, offset: u64, len: usize) -> io::Result<Self> {
         // SAFETY: see the head of this file.
         let map = unsafe { MmapOptions::new().offset(offset).len(len).map(file)? };
         // Reading around a fault would leave large folios, and each later sync would write a whole one.
@@ -73,7 +73,7 @@ mod tests {
     use std::io::{ErrorKind, Write};
     use std::os::unix::fs::FileExt;
 
-    fn file_of(bytes: &[u8]) -> File {
+    fn temp_file_with(bytes: &[u8]) -> File {
         let mut file = tempfile::tempfile().expect("there is a temporary folder");
         file.write_all(bytes).expect("it has room");
         file
@@ -82,9 +82,9 @@ mod tests {
     #[test]
     fn a_mapping_shares_the_page_cache_and_a_copy_does_not() {
         let bytes: Vec<u8> = (0..=250).cycle().take(300 << 10).collect();
-        let file = file_of(&bytes);
+        let file = temp_file_with(&bytes);
         let mapped = Mapping::new(&file, 4096, 200 << 10).expect("it is readable");
-        let copy = Mapping::copy(&file, 4096, 200 << 10).expect("it is readable");
+        let copy = Mapping::read_copy(&file, 4096, 200 << 10).expect("it is readable");
         assert_eq!(*mapped, bytes[4096..204 << 10]);
         let maps = std::fs::read_to_string("/proc/self/maps").expect("this is Linux");
         let is_shared = |mapping: &Mapping| {
@@ -101,14 +101,14 @@ mod tests {
     /// An access to such a page raises SIGBUS, as one to a damaged sector does.
     #[test]
     fn a_page_behind_the_end_is_an_error_and_no_signal() {
-        let mapped = Mapping::new(&file_of(&[1; 4096]), 0, 1 << 20);
+        let mapped = Mapping::new(&temp_file_with(&[1; 4096]), 0, 1 << 20);
         let error = mapped.err().expect("the file is too short");
         assert_eq!(error.kind(), ErrorKind::UnexpectedEof);
     }
 
     #[test]
     fn an_empty_file_has_no_bytes() {
-        let mapped = Mapping::new(&file_of(&[]), 0, 0).expect("nothing is to be read");
+        let mapped = Mapping::new(&temp_file_with(&[]), 0, 0).expect("nothing is to be read");
         assert!(mapped.is_empty());
     }
 }

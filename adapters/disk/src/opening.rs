@@ -77,7 +77,7 @@ impl Disk {
     /// # Errors
     ///
     /// The superblock can't be read, is invalid, or is missing beside other data.
-    pub fn owner(dir: &Path) -> Result<Option<DirectoryOwner>, DiskError> {
+    pub fn read_owner(dir: &Path) -> Result<Option<DirectoryOwner>, DiskError> {
         match check_formatted(dir) {
             Err(DiskError::NotFormatted(_)) => return Ok(None),
             checked => checked?,
@@ -117,7 +117,7 @@ impl Disk {
         options: &DiskOptions,
     ) -> Result<(), DiskError> {
         let files = TracedFs::new(options.trace.clone());
-        let segments = Segments::of(dir, files.clone());
+        let segments = Segments::new(dir, files.clone());
         for folder in [dir, segments.folder()] {
             create_private_folder(folder).map_err(DiskError::io("made", folder))?;
         }
@@ -134,15 +134,19 @@ impl Disk {
             }
             segments.remove(number)?;
         }
-        let first = superblock::format_at(options.level, identity, config);
+        let first = superblock::format_with_level(options.level, identity, config);
         SuperblockFile::make(&unfinished, first, files.clone())?;
         files.sync_folder(dir)?;
         let number = SegmentNo::new(1);
-        segments.make(number, options.sizes.of(number), &Urgency::raised())?;
+        segments.make(
+            number,
+            options.sizes.segment_bytes(number),
+            &Urgency::raised(),
+        )?;
         if state.is_some() || was_interrupted {
             let (files, lock) = (files.clone(), Arc::clone(&lock));
             SnapshotFiles::open(dir, identity.cluster, files, Arc::default(), lock)?
-                .begin_with(state)?;
+                .write_initial(state)?;
         }
         files.rename(&unfinished, &dir.join(SUPERBLOCK))?;
         files.sync_folder(dir)?;
@@ -208,7 +212,7 @@ impl DiskOpener {
         options: DiskOptions,
     ) -> Result<Self, DiskError> {
         let files = TracedFs::new(options.trace.clone());
-        let segments = Segments::of(dir, files.clone());
+        let segments = Segments::new(dir, files.clone());
         check_formatted(dir)?;
         let lock = Arc::new(DirectoryLock::take(dir)?);
         let file = SuperblockFile::open(&dir.join(SUPERBLOCK), files.clone())?;
@@ -219,7 +223,7 @@ impl DiskOpener {
         let superblock = file.write(pending)?;
         let shared = Arc::new(DiskState::default());
         let keeper = SnapshotFiles::open(dir, owner.cluster, files, shared.clone(), lock.clone())?;
-        let newest = keeper.named()?.first().copied();
+        let newest = keeper.list()?.first().copied();
         Ok(Self {
             dir: dir.to_owned(),
             lock,
@@ -236,13 +240,13 @@ impl DiskOpener {
     }
 
     /// The newest snapshot in the directory.
-    pub const fn newest(&self) -> Option<SnapshotId> {
+    pub const fn newest_snapshot(&self) -> Option<SnapshotId> {
         self.newest
     }
 
     /// Whether the directory records the end of its log. It does once it was opened, unless that was
     /// by version 0.1.
-    pub const fn knows_log_end(&self) -> bool {
+    pub const fn has_log_end(&self) -> bool {
         self.reached.is_some()
     }
 
@@ -254,14 +258,14 @@ impl DiskOpener {
     /// Runs `restore`, which reads the newest snapshot, while another thread checks the log above
     /// it. With much state each takes about as long. Only [`DiskOpener::finish`] uses the log, after
     /// it has checked that the snapshot was read to its end.
-    pub fn beside_log<T>(&mut self, restore: impl FnOnce(&mut Self) -> T) -> T {
+    pub fn restore_during_log_scan<T>(&mut self, restore: impl FnOnce(&mut Self) -> T) -> T {
         let Ok(recovery) = self.recovery_above(self.newest) else {
             return restore(self); // `finish` reports why the log can't be read
         };
         let (dir, segments) = (self.dir.clone(), self.segments.clone());
         let superblock = self.superblock().clone();
         thread::scope(|scope| {
-            let check = move || recover(&dir, &segments, &superblock, recovery);
+            let check = move || recover_log(&dir, &segments, &superblock, recovery);
             let checking = thread::Builder::new().spawn_scoped(scope, check);
             let restored = restore(self);
             self.log = checking
@@ -277,7 +281,7 @@ impl DiskOpener {
         let slot = |id: Option<SnapshotId>| id.map(|id| id.slot).unwrap_or_default();
         let stored = self.reached.map(|reached| reached.snapshot);
         let named = slot(self.newest).max(stored.unwrap_or_default());
-        let floor = SnapshotFloor::of(superblock, slot(whole), named);
+        let floor = SnapshotFloor::from_snapshots(superblock, slot(whole), named);
         let floor =
             floor.map_err(|missing| DiskError::SnapshotMissing(self.dir.clone(), missing))?;
         Ok(Recovery::new(superblock, self.options.sizes, floor))
@@ -295,19 +299,19 @@ impl DiskOpener {
         mut take: impl FnMut(&[u8]) -> Result<(), String>,
     ) -> Result<u32, DiskError> {
         self.newest
-            .map_or(Ok(0), |id| self.keeper.read(id, &mut take))
+            .map_or(Ok(0), |id| self.keeper.read_chunks(id, &mut take))
     }
 
     /// The second newest snapshot with the number of its chunks, if the end of its file is valid.
     /// Its chunks are checked when a peer requests the first of them.
-    pub fn older(&self) -> Option<(SnapshotId, u32)> {
-        let named = self.keeper.named().ok()?;
+    pub fn older_snapshot(&self) -> Option<(SnapshotId, u32)> {
+        let named = self.keeper.list().ok()?;
         let older = *named.get(1)?;
-        Some((older, self.keeper.chunks_at_end(older).ok()?))
+        Some((older, self.keeper.read_chunk_count(older).ok()?))
     }
 
     /// The error for a newest snapshot from which the state can't be restored.
-    pub fn refuse(&self, reason: String) -> DiskError {
+    pub fn snapshot_error(&self, reason: String) -> DiskError {
         let path = self.newest.map(|id| self.keeper.path(id));
         DiskError::SnapshotRefused(path.unwrap_or_else(|| self.dir.clone()), reason)
     }
@@ -321,7 +325,7 @@ impl DiskOpener {
         let log = self.read_log()?;
         check_end(&self.dir, self.reached, log.tail.end())?;
         let first = self.superblock().first_segment;
-        let found = settle(&self.segments, &log, first, self.options.sizes)?;
+        let found = repair_log_end(&self.segments, &log, first, self.options.sizes)?;
         let reached = EndMarker {
             incarnation: self.superblock().identity.incarnation,
             end: log.tail.end(),
@@ -329,7 +333,7 @@ impl DiskOpener {
         };
         let files = TracedFs::new(self.options.trace);
         let end_file = EndFile::open(&self.dir, reached, files.clone())?;
-        let (recovered, writer) = log.tail.done();
+        let (recovered, writer) = log.tail.confirm_durable();
         let number = writer.segment();
         let active = ActiveSegment::new(number, self.segments.open(number)?, &self.segments);
         let (segments, sizes) = (self.segments.clone(), self.options.sizes);
@@ -353,13 +357,13 @@ impl DiskOpener {
         Ok((disk, self.keeper, recovered))
     }
 
-    /// Reads the log above the snapshot that was read, unless [`DiskOpener::beside_log`] has.
+    /// Reads the log above the snapshot that was read, unless [`DiskOpener::restore_during_log_scan`] has.
     fn read_log(&mut self) -> Result<RecoveredLog, DiskError> {
-        let whole = self.newest.filter(|id| self.keeper.is_whole(*id));
+        let whole = self.newest.filter(|id| self.keeper.is_verified(*id));
         // Fails if no snapshot covers the removed part of the log, even if the log was read.
         let recovery = self.recovery_above(whole)?;
         let read = self.log.take();
-        read.unwrap_or_else(|| recover(&self.dir, &self.segments, self.superblock(), recovery))
+        read.unwrap_or_else(|| recover_log(&self.dir, &self.segments, self.superblock(), recovery))
     }
 }
 
@@ -372,7 +376,7 @@ fn check_formatted(dir: &Path) -> Result<(), DiskError> {
     if exists.map_err(DiskError::io("read", dir))? {
         return Ok(());
     }
-    let segments = Segments::of(dir, TracedFs::read_only());
+    let segments = Segments::new(dir, TracedFs::read_only());
     let snapshots = dir.join(snapshots::FOLDER);
     let has_data = dir.join(log_end_file::NAME).exists()
         || (segments.folder().is_dir() && !segments.list()?.is_empty())
@@ -403,7 +407,7 @@ fn check_owner(dir: &Path, owner: DirectoryOwner, found: LogIdentity) -> Result<
 }
 
 /// Recovers the log from its segments.
-fn recover(
+fn recover_log(
     dir: &Path,
     segments: &Segments,
     superblock: &Superblock,
@@ -417,13 +421,13 @@ fn recover(
             continue;
         }
         if number != next {
-            return Err(damaged(recovery.hole(next)));
+            return Err(damaged(recovery.missing_segment_damage(next)));
         }
         let bytes = segments.read_from_disk(number)?;
         let erased = has_only_stray_bytes(&bytes).then(|| vec![0; bytes.len()]);
         to_erase.extend(erased.is_some().then_some(number));
         let bytes = erased.as_deref().unwrap_or(&bytes);
-        recovery.segment(number, bytes).map_err(damaged)?;
+        recovery.read_segment(number, bytes).map_err(damaged)?;
     }
     let tail = recovery.finish().map_err(damaged)?;
     Ok(RecoveredLog { tail, to_erase })
@@ -431,18 +435,18 @@ fn recover(
 
 /// Makes the end of the log safe, and removes segments that an interrupted truncation left before
 /// its beginning. Returns the usable spare segments after its end.
-fn settle(
+fn repair_log_end(
     segments: &Segments,
     RecoveredLog { tail, to_erase }: &RecoveredLog,
     first: SegmentNo,
     sizes: SegmentSizes,
 ) -> Result<Vec<(SegmentNo, File)>, DiskError> {
-    segments.settle_names()?;
+    segments.remove_unfinished_and_sync()?;
     for number in to_erase {
-        segments.zero(*number, 0, segments.len(*number)?)?;
+        segments.zero_range(*number, 0, segments.len(*number)?)?;
     }
     if let Some(zero) = tail.zero {
-        segments.zero(zero.segment, zero.offset, zero.len)?;
+        segments.zero_range(zero.segment, zero.offset, zero.len)?;
     }
     // Recovery also read groups that a killed process left only in the page cache.
     let synced = segments.open(tail.sync)?.sync_data();
@@ -454,7 +458,7 @@ fn settle(
             continue;
         }
         let fits = number == next && spares.len() < AHEAD;
-        if fits && segments.len(number)? == sizes.of(number) {
+        if fits && segments.len(number)? == sizes.segment_bytes(number) {
             spares.push((number, segments.open(number)?));
             next = number.next();
         } else {

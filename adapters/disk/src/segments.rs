@@ -3,7 +3,7 @@
 //! Each is filled with zeros and synced before it is used. Extents that are only preallocated must
 //! be converted at their first write, which makes each sync write more.
 
-use crate::counters::free_in;
+use crate::counters::free_bytes;
 use crate::error::DiskError;
 use crate::files::{self, TracedFs, advise};
 use crate::mmap::Mapping;
@@ -57,7 +57,7 @@ pub(crate) struct Segments {
 }
 
 impl Segments {
-    pub(crate) fn of(dir: &Path, files: TracedFs) -> Self {
+    pub(crate) fn new(dir: &Path, files: TracedFs) -> Self {
         Self {
             folder: dir.join(FOLDER),
             files,
@@ -74,21 +74,21 @@ impl Segments {
 
     /// The existing segments, in the order of their numbers.
     pub(crate) fn list(&self) -> Result<Vec<SegmentNo>, DiskError> {
-        let named = self.named("seg")?.into_iter();
+        let named = self.list_with_extension("seg")?.into_iter();
         Ok(named.map(|(number, _)| number).collect())
     }
 
     /// Removes unfinished segments, and makes the names of the others durable: a killed process may
     /// have left one only in the cache.
-    pub(crate) fn settle_names(&self) -> Result<(), DiskError> {
-        for (_, path) in self.named("new")? {
+    pub(crate) fn remove_unfinished_and_sync(&self) -> Result<(), DiskError> {
+        for (_, path) in self.list_with_extension("new")? {
             self.files.remove(&path)?;
         }
         self.files.sync_folder(&self.folder)
     }
 
     /// The files whose names are a number and this extension, in the order of their numbers.
-    fn named(&self, extension: &str) -> Result<Vec<(SegmentNo, PathBuf)>, DiskError> {
+    fn list_with_extension(&self, extension: &str) -> Result<Vec<(SegmentNo, PathBuf)>, DiskError> {
         let numbered = |path: PathBuf| {
             let number = path.file_stem()?.to_str()?.parse().ok()?;
             (path.extension()? == extension).then_some((SegmentNo::new(number), path))
@@ -101,8 +101,8 @@ impl Segments {
 
     /// Whether the system reports that this many bytes are free. Quotas and reserved blocks can
     /// make the answer wrong either way: a no saves the attempt, and a yes promises nothing.
-    pub(crate) fn may_hold(&self, bytes: u64) -> bool {
-        !free_in(&self.folder).is_ok_and(|free| free < bytes)
+    pub(crate) fn has_free_space(&self, bytes: u64) -> bool {
+        !free_bytes(&self.folder).is_ok_and(|free| free < bytes)
     }
 
     /// Makes a segment: writes zeros to every byte, syncs the file, and then gives it its name.
@@ -114,19 +114,26 @@ impl Segments {
     ) -> Result<File, DiskError> {
         let path = self.path(number);
         let unfinished = path.with_extension("new");
-        let made = self.fill(&unfinished, bytes, urgency).map_err(|error| {
-            // Frees the space. If this fails too, the next start does it.
-            drop(self.files.remove(&unfinished));
-            full(&path, bytes, error)
-        })?;
+        let made = self
+            .create_zero_filled(&unfinished, bytes, urgency)
+            .map_err(|error| {
+                // Frees the space. If this fails too, the next start does it.
+                drop(self.files.remove(&unfinished));
+                map_full_error(&path, bytes, error)
+            })?;
         self.files.rename(&unfinished, &path)?;
         self.files.sync_folder(&self.folder)?;
         Ok(made)
     }
 
-    fn fill(&self, path: &Path, bytes: u64, urgency: &Urgency) -> Result<File, DiskError> {
+    fn create_zero_filled(
+        &self,
+        path: &Path,
+        bytes: u64,
+        urgency: &Urgency,
+    ) -> Result<File, DiskError> {
         let file = self.files.create(path)?;
-        calm(&file, path)?;
+        disable_read_ahead(&file, path)?;
         let page = u64::try_from(PAGE.len()).unwrap_or(u64::MAX);
         for at in (0..bytes).step_by(PAGE.len()) {
             self.files.write((&file, path), at, &PAGE)?;
@@ -144,7 +151,7 @@ impl Segments {
     pub(crate) fn open(&self, number: SegmentNo) -> Result<File, DiskError> {
         let path = self.path(number);
         let file = self.files.open(&path)?;
-        calm(&file, &path)?;
+        disable_read_ahead(&file, &path)?;
         Ok(file)
     }
 
@@ -180,14 +187,19 @@ impl Segments {
         let len = usize::try_from(len).map_err(|error| failed(io::Error::other(error)))?;
         // Beside a reader that changes nothing, a server may start and write.
         let read = match self.files.is_read_only() {
-            true => Mapping::copy(file, offset, len),
+            true => Mapping::read_copy(file, offset, len),
             false => Mapping::new(file, offset, len),
         };
         read.map_err(failed)
     }
 
     /// Writes zeros to a part of a segment that is not mapped, and syncs it.
-    pub(crate) fn zero(&self, number: SegmentNo, offset: u64, len: u64) -> Result<(), DiskError> {
+    pub(crate) fn zero_range(
+        &self,
+        number: SegmentNo,
+        offset: u64,
+        len: u64,
+    ) -> Result<(), DiskError> {
         let path = self.path(number);
         let file = self.open(number)?;
         for at in (offset..offset + len).step_by(PAGE.len()) {
@@ -204,11 +216,11 @@ impl Segments {
 
 /// Switches off read-ahead, which would leave large folios in the page cache, as large writes of
 /// zeros would.
-fn calm(file: &File, path: &Path) -> Result<(), DiskError> {
+fn disable_read_ahead(file: &File, path: &Path) -> Result<(), DiskError> {
     advise((file, path), Advice::Random)
 }
 
-fn full(path: &Path, bytes: u64, error: DiskError) -> DiskError {
+fn map_full_error(path: &Path, bytes: u64, error: DiskError) -> DiskError {
     let (path, is_full) = (path.to_owned(), error.is_full());
     match error {
         DiskError::Io { error, .. } if is_full => DiskError::Full { path, bytes, error },

@@ -24,7 +24,7 @@ use std::time::Instant;
 use tenure_core::base::ids::{ClusterId, Slot, SnapshotId};
 use tenure_core::machine::Machine;
 use tenure_core::wal::snapshot::{
-    ChunkIndex, END_BYTES, SnapshotEncoder, SnapshotReader, chunks_at_end,
+    ChunkIndex, END_BYTES, SnapshotEncoder, SnapshotReader, read_chunk_count,
 };
 
 /// The folder of the snapshots in a data directory.
@@ -86,7 +86,7 @@ impl SnapshotFiles {
         shared: Arc<DiskState>,
         lock: Arc<DirectoryLock>,
     ) -> Result<Self, DiskError> {
-        let keeper = Self::of(dir, cluster, files, shared, lock);
+        let keeper = Self::new(dir, cluster, files, shared, lock);
         keeper.make_folders()?;
         for path in files::list(&keeper.unfinished)? {
             keeper.files.remove(&path)?;
@@ -98,7 +98,7 @@ impl SnapshotFiles {
     }
 
     /// The snapshots in `dir`, as they are.
-    pub(crate) fn of(
+    pub(crate) fn new(
         dir: &Path,
         cluster: ClusterId,
         files: TracedFs,
@@ -129,26 +129,26 @@ impl SnapshotFiles {
     }
 
     /// Adds a chunk to the snapshot that is being written. The chunk with index 0 begins a new
-    /// snapshot and drops an unfinished one. [`SnapshotFiles::done`] reports if there was no room.
+    /// snapshot and drops an unfinished one. [`SnapshotFiles::finish_snapshot`] reports if there was no room.
     ///
     /// # Errors
     ///
     /// The disk failed.
-    pub fn chunk(&mut self, slot: Slot, index: u32, bytes: &[u8]) -> Result<(), DiskError> {
-        self.shared.check()?;
-        self.shared.keeps(Some(Instant::now()));
+    pub fn write_chunk(&mut self, slot: Slot, index: u32, bytes: &[u8]) -> Result<(), DiskError> {
+        self.shared.check_not_failed()?;
+        self.shared.set_snapshot_write_time(Some(Instant::now()));
         if index == 0 {
-            self.abandon(None)?;
+            self.remove_unfinished(None)?;
         }
         let writing = match self.writing.take() {
             Some(writing) => Ok(writing),
-            None if index == 0 => self.begin(slot),
+            None if index == 0 => self.create_unfinished(slot),
             // The snapshot was given up, so its other chunks are ignored.
             None => return Ok(()),
         };
-        match writing.and_then(|writing| self.add(writing, slot, index, bytes)) {
-            Err(error) if error.is_full() => self.no_room(slot, &error)?,
-            written => self.writing = Some(self.shared.or_fail(written)?),
+        match writing.and_then(|writing| self.append_chunk(writing, slot, index, bytes)) {
+            Err(error) if error.is_full() => self.on_disk_full(slot, &error)?,
+            written => self.writing = Some(self.shared.fail_on_error(written)?),
         }
         Ok(())
     }
@@ -156,14 +156,14 @@ impl SnapshotFiles {
     /// Gives up the snapshot that is being written, since there is no room for it. Removes all
     /// snapshots but the newest, so that the next attempt finds their space. Only peers that are
     /// loading one still need them.
-    fn no_room(&mut self, slot: Slot, error: &DiskError) -> Result<(), DiskError> {
-        self.abandon(Some((slot, error.to_string())))?;
-        let newest = self.named()?.first().copied();
+    fn on_disk_full(&mut self, slot: Slot, error: &DiskError) -> Result<(), DiskError> {
+        self.remove_unfinished(Some((slot, error.to_string())))?;
+        let newest = self.list()?.first().copied();
         if newest.is_none_or(|newest| self.damaged.contains(&newest)) {
             return Ok(());
         }
         let pruned = self.prune(1, &[]);
-        self.shared.or_fail(pruned)
+        self.shared.fail_on_error(pruned)
     }
 
     /// Gives up the snapshot that is being written.
@@ -171,10 +171,10 @@ impl SnapshotFiles {
     /// # Errors
     ///
     /// The disk failed.
-    pub fn give_up(&mut self) -> Result<(), DiskError> {
-        self.shared.check()?;
-        self.shared.keeps(None);
-        self.abandon(None)
+    pub fn abort_snapshot(&mut self) -> Result<(), DiskError> {
+        self.shared.check_not_failed()?;
+        self.shared.set_snapshot_write_time(None);
+        self.remove_unfinished(None)
     }
 
     /// Finishes the snapshot that is being written: makes it durable and gives it its name. Then
@@ -183,14 +183,14 @@ impl SnapshotFiles {
     /// # Errors
     ///
     /// The disk failed.
-    pub fn done(
+    pub fn finish_snapshot(
         &mut self,
         id: SnapshotId,
         chunks: u32,
         keep: &[SnapshotId],
     ) -> Result<SnapshotOutcome, DiskError> {
-        self.shared.check()?;
-        self.shared.keeps(None);
+        self.shared.check_not_failed()?;
+        self.shared.set_snapshot_write_time(None);
         let Some(writing) = self.writing.take() else {
             let why = self.given_up.take();
             let why = why.unwrap_or_else(|| format!("snapshot {id} was never started"));
@@ -200,35 +200,36 @@ impl SnapshotFiles {
         if (slot, found) != (id.slot, chunks) {
             let why =
                 format!("snapshot {id} has {chunks} chunks, but {found} of slot {slot} arrived");
-            self.abandon(Some((slot, why.clone())))?;
+            self.remove_unfinished(Some((slot, why.clone())))?;
             return Ok(SnapshotOutcome::GivenUp(why));
         }
-        let contents = match self.finish(writing, id) {
+        let contents = match self.sync_and_rename(writing, id) {
             Err(error) if error.is_full() => {
-                self.no_room(slot, &error)?;
+                self.on_disk_full(slot, &error)?;
                 return Ok(SnapshotOutcome::GivenUp(error.to_string()));
             }
-            finished => self.shared.or_fail(finished)?,
+            finished => self.shared.fail_on_error(finished)?,
         };
         self.damaged.remove(&id);
         self.whole.insert(id, contents);
-        self.shared.snapshot_is_durable(id.slot);
+        self.shared.on_snapshot_durable(id.slot);
         let pruned = self.prune(KEPT, keep);
         self.shared
-            .or_fail(pruned)
+            .fail_on_error(pruned)
             .map(|()| SnapshotOutcome::Durable)
     }
 
     /// Makes a snapshot of `state` the only one, in a directory that is being created. Snapshots that
     /// an interrupted restore left are removed in any case.
-    pub(crate) fn begin_with(&mut self, state: Option<&mut Machine>) -> Result<(), DiskError> {
+    pub(crate) fn write_initial(&mut self, state: Option<&mut Machine>) -> Result<(), DiskError> {
         self.prune(0, &[])?;
         let Some(state) = state else {
             return Ok(());
         };
         let slot = state.applied();
-        let (id, chunks) = state.write_snapshot(|index, bytes| self.chunk(slot, index, bytes))?;
-        match self.done(id, chunks, &[])? {
+        let (id, chunks) =
+            state.write_snapshot(|index, bytes| self.write_chunk(slot, index, bytes))?;
+        match self.finish_snapshot(id, chunks, &[])? {
             SnapshotOutcome::Durable => Ok(()),
             SnapshotOutcome::GivenUp(why) => Err(DiskError::SnapshotRefused(self.path(id), why)),
         }
@@ -239,24 +240,24 @@ impl SnapshotFiles {
     /// # Errors
     ///
     /// The file can't be read, or is damaged. The disk stays usable.
-    pub fn load(&mut self, id: SnapshotId, index: u32) -> Result<Option<Bytes>, DiskError> {
-        self.shared.check()?;
+    pub fn load_chunk(&mut self, id: SnapshotId, index: u32) -> Result<Option<Bytes>, DiskError> {
+        self.shared.check_not_failed()?;
         let path = self.path(id);
         if !self.whole.contains_key(&id) {
             if self.damaged.contains(&id) || !path.exists() {
                 return Ok(None);
             }
-            self.read(id, &mut |_| Ok(()))?;
+            self.read_chunks(id, &mut |_| Ok(()))?;
         }
         let contents = &self.whole[&id];
-        let Some(place) = contents.place(index) else {
+        let Some(place) = contents.chunk_range(index) else {
             return Ok(None);
         };
         let io = || DiskError::io("read", &path);
         let mut bytes = vec![0; place.bytes];
         let file = File::open(&path).map_err(io())?;
         file.read_exact_at(&mut bytes, place.offset).map_err(io())?;
-        let payload = match contents.payload(index, &bytes) {
+        let payload = match contents.checked_payload(index, &bytes) {
             Ok(payload) => payload.len(),
             Err(damage) => {
                 self.whole.remove(&id);
@@ -269,14 +270,15 @@ impl SnapshotFiles {
     }
 
     /// Runs a truncation that [`crate::Disk::begin_truncate`] prepared: it changes the superblock.
-    /// [`SnapshotFiles::tidy`] removes the segments later, so that the superblock is free earlier.
+    /// [`SnapshotFiles::remove_truncated`] removes the segments later, so that the superblock is free earlier.
     ///
     /// # Errors
     ///
     /// The disk failed.
     pub fn truncate(&mut self, truncation: &mut Truncation) -> Result<(), DiskError> {
-        self.shared.check()?;
-        self.let_go.extend(self.shared.or_fail(truncation.run())?);
+        self.shared.check_not_failed()?;
+        self.let_go
+            .extend(self.shared.fail_on_error(truncation.run())?);
         Ok(())
     }
 
@@ -286,20 +288,20 @@ impl SnapshotFiles {
     /// # Errors
     ///
     /// The disk failed.
-    pub fn tidy(&mut self) -> Result<(), DiskError> {
-        self.shared.check()?;
+    pub fn remove_truncated(&mut self) -> Result<(), DiskError> {
+        self.shared.check_not_failed()?;
         let let_go = std::mem::take(&mut self.let_go);
         for segment in &let_go {
-            self.shared.or_fail(self.files.remove(segment))?;
+            self.shared.fail_on_error(self.files.remove(segment))?;
         }
         match let_go.last().and_then(|segment| segment.parent()) {
-            Some(folder) => self.shared.or_fail(self.files.sync_folder(folder)),
+            Some(folder) => self.shared.fail_on_error(self.files.sync_folder(folder)),
             None => Ok(()),
         }
     }
 
     /// The number of chunks that the end of a snapshot's file states.
-    pub(crate) fn chunks_at_end(&self, id: SnapshotId) -> Result<u32, DiskError> {
+    pub(crate) fn read_chunk_count(&self, id: SnapshotId) -> Result<u32, DiskError> {
         let path = self.path(id);
         let io = || DiskError::io("read", &path);
         let file = File::open(&path).map_err(io())?;
@@ -307,15 +309,15 @@ impl SnapshotFiles {
         let mut end = [0; END_BYTES];
         let at = len.saturating_sub(u64::try_from(END_BYTES).unwrap_or(u64::MAX));
         file.read_exact_at(&mut end, at).map_err(io())?;
-        let chunks = chunks_at_end(self.cluster, id, &end, len);
+        let chunks = read_chunk_count(self.cluster, id, &end, len);
         chunks.map_err(|damage| DiskError::SnapshotDamaged(path, damage))
     }
 
     /// The snapshots in `snap/`, the newest first. Files with other names are ignored.
-    pub(crate) fn named(&self) -> Result<Vec<SnapshotId>, DiskError> {
+    pub(crate) fn list(&self) -> Result<Vec<SnapshotId>, DiskError> {
         let paths = files::list(&self.folder)?;
         let names = paths.iter().filter_map(|path| path.file_name()?.to_str());
-        let mut found: Vec<_> = names.filter_map(id_of).collect();
+        let mut found: Vec<_> = names.filter_map(parse_file_name).collect();
         found.sort();
         found.reverse();
         Ok(found)
@@ -323,7 +325,7 @@ impl SnapshotFiles {
 
     /// Reads a snapshot to its end, from the disk and not from the page cache, and passes each
     /// chunk to `take`. Returns the number of chunks.
-    pub(crate) fn read(
+    pub(crate) fn read_chunks(
         &mut self,
         id: SnapshotId,
         take: &mut dyn FnMut(&[u8]) -> Result<(), String>,
@@ -331,27 +333,27 @@ impl SnapshotFiles {
         let contents = self.read_file(id, take).inspect_err(|_| {
             self.damaged.insert(id);
         })?;
-        let chunks = contents.chunks();
+        let chunks = contents.chunk_count();
         self.whole.insert(id, contents);
-        self.shared.snapshot_is_durable(id.slot);
+        self.shared.on_snapshot_durable(id.slot);
         Ok(chunks)
     }
 
     /// Whether this process has written the snapshot, or read it to its end.
-    pub(crate) fn is_whole(&self, id: SnapshotId) -> bool {
+    pub(crate) fn is_verified(&self, id: SnapshotId) -> bool {
         self.whole.contains_key(&id)
     }
 
     pub(crate) fn path(&self, id: SnapshotId) -> PathBuf {
-        self.folder.join(name_of(id))
+        self.folder.join(file_name(id))
     }
 
     /// The file of a durable snapshot in the data directory `dir`.
     pub fn path_in(dir: &Path, id: SnapshotId) -> PathBuf {
-        dir.join(FOLDER).join(name_of(id))
+        dir.join(FOLDER).join(file_name(id))
     }
 
-    fn begin(&self, slot: Slot) -> Result<UnfinishedSnapshot, DiskError> {
+    fn create_unfinished(&self, slot: Slot) -> Result<UnfinishedSnapshot, DiskError> {
         // If they were removed, this snapshot may be the only way to save the state.
         if !(self.folder.exists() && self.unfinished.exists()) {
             self.make_folders()?;
@@ -366,11 +368,11 @@ impl SnapshotFiles {
             at: 0,
             synced: 0,
         };
-        self.append(&mut writing, &header)?;
+        self.append_bytes(&mut writing, &header)?;
         Ok(writing)
     }
 
-    fn add(
+    fn append_chunk(
         &self,
         mut writing: UnfinishedSnapshot,
         slot: Slot,
@@ -382,8 +384,8 @@ impl SnapshotFiles {
             // missing chunks.
             return Ok(writing);
         }
-        let head = writing.encoder.chunk(bytes);
-        self.append(&mut writing, &[&head, bytes].concat())?;
+        let head = writing.encoder.add_chunk(bytes);
+        self.append_bytes(&mut writing, &[&head, bytes].concat())?;
         if writing.at - writing.synced >= SYNC_EVERY {
             self.files.sync((&writing.file, &writing.path))?;
             writing.synced = writing.at;
@@ -391,7 +393,11 @@ impl SnapshotFiles {
         Ok(writing)
     }
 
-    fn append(&self, writing: &mut UnfinishedSnapshot, bytes: &[u8]) -> Result<(), DiskError> {
+    fn append_bytes(
+        &self,
+        writing: &mut UnfinishedSnapshot,
+        bytes: &[u8],
+    ) -> Result<(), DiskError> {
         let place = (&writing.file, &*writing.path);
         self.files.write(place, writing.at, bytes)?;
         writing.at += u64::try_from(bytes.len()).unwrap_or(u64::MAX);
@@ -399,7 +405,11 @@ impl SnapshotFiles {
     }
 
     /// Makes the file durable, then renames it, then syncs the folder.
-    fn finish(&self, writing: UnfinishedSnapshot, id: SnapshotId) -> Result<ChunkIndex, DiskError> {
+    fn sync_and_rename(
+        &self,
+        writing: UnfinishedSnapshot,
+        id: SnapshotId,
+    ) -> Result<ChunkIndex, DiskError> {
         let place = (&writing.file, &*writing.path);
         let (end, contents) = writing.encoder.finish(id.hash);
         self.files.write(place, writing.at, &end)?;
@@ -410,7 +420,7 @@ impl SnapshotFiles {
     }
 
     /// Removes the snapshot that is being written.
-    fn abandon(&mut self, why: Option<(Slot, String)>) -> Result<(), DiskError> {
+    fn remove_unfinished(&mut self, why: Option<(Slot, String)>) -> Result<(), DiskError> {
         let begun = self.writing.take().map(|writing| writing.encoder.slot());
         let slot = why.as_ref().map(|(slot, _)| *slot).or(begun);
         self.given_up = why.map(|(_, why)| why);
@@ -418,13 +428,13 @@ impl SnapshotFiles {
             return Ok(());
         };
         let path = self.unfinished.join(format!("{slot}.snap"));
-        self.shared.or_fail(self.files.remove(&path))
+        self.shared.fail_on_error(self.files.remove(&path))
     }
 
     /// Removes all snapshots but the newest `keep` and those in `also`. Damaged ones do not count
     /// as newest.
     fn prune(&mut self, keep: usize, also: &[SnapshotId]) -> Result<(), DiskError> {
-        let named = self.named()?;
+        let named = self.list()?;
         let good = named.iter().filter(|id| !self.damaged.contains(id));
         let mut kept: Vec<SnapshotId> = good.take(keep).copied().collect();
         kept.extend(also);
@@ -457,11 +467,11 @@ impl SnapshotFiles {
         let mut reader = SnapshotReader::new(self.cluster, id, len);
         let (mut at, mut bytes) = (0, Vec::new());
         while !reader.is_done() {
-            let wanted = reader.wants().map_err(damaged)?;
+            let wanted = reader.bytes_needed().map_err(damaged)?;
             bytes.resize(wanted, 0);
             file.read_exact_at(&mut bytes, at).map_err(io())?;
             at += u64::try_from(wanted).unwrap_or(u64::MAX);
-            if let Some(chunk) = reader.take(&bytes).map_err(damaged)? {
+            if let Some(chunk) = reader.feed(&bytes).map_err(damaged)? {
                 take(chunk).map_err(|reason| DiskError::SnapshotRefused(path.clone(), reason))?;
             }
         }
@@ -469,18 +479,18 @@ impl SnapshotFiles {
     }
 }
 
-fn name_of(id: SnapshotId) -> String {
+fn file_name(id: SnapshotId) -> String {
     format!("{id}.snap")
 }
 
 /// Reads the number of a snapshot from the name of its file: the slot, and the hash in sixteen
 /// hexadecimal digits.
-fn id_of(name: &str) -> Option<SnapshotId> {
+fn parse_file_name(name: &str) -> Option<SnapshotId> {
     let (slot, hash) = name.strip_suffix(".snap")?.split_once('-')?;
     let id = SnapshotId {
         slot: Slot::new(slot.parse().ok()?),
         hash: u64::from_str_radix(hash, 16).ok()?,
     };
     // Only names that this server writes: without sign, leading zeros or capital letters.
-    (name_of(id) == name).then_some(id)
+    (file_name(id) == name).then_some(id)
 }

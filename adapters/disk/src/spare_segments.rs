@@ -88,8 +88,8 @@ impl Spares {
     /// # Errors
     ///
     /// A sync failed. It is not tried again, although there may be segments left.
-    pub(crate) fn check(&mut self) -> Result<(), DiskError> {
-        self.poll();
+    pub(crate) fn check_sync_failure(&mut self) -> Result<(), DiskError> {
+        self.poll_creation();
         let broken = |failed: &mut SpareRetry| failed.error.is_failed_sync();
         self.failed
             .take_if(broken)
@@ -98,77 +98,80 @@ impl Spares {
 
     /// Whether at most the emergency segment is left and no other can be made. Tries again from
     /// time to time.
-    pub(crate) fn are_low(&mut self) -> bool {
-        self.try_again();
+    pub(crate) fn is_low(&mut self) -> bool {
+        self.retry_if_due();
         self.ready.len() < AHEAD - 1 && self.failed.is_some()
     }
 
-    /// Whether [`Spares::need`] would wait.
+    /// Whether [`Spares::wait_for_next`] would wait.
     pub(crate) fn is_next_unfinished(&mut self) -> bool {
-        self.poll();
+        self.poll_creation();
         self.ready.is_empty() && self.failed.is_none()
     }
 
     /// Waits for the next segment, unless the last attempt to make one failed.
-    pub(crate) fn need(&mut self) -> Result<(), DiskError> {
+    pub(crate) fn wait_for_next(&mut self) -> Result<(), DiskError> {
         if self.is_next_unfinished() {
-            self.wait();
+            self.wait_for_creation();
         }
         if !self.ready.is_empty() {
             return Ok(());
         }
-        self.try_again();
+        self.retry_if_due();
         let Some(failed) = &mut self.failed else {
             panic!("a missing segment was created, or its creation failed");
         };
         if failed.error.is_full() {
-            let (path, bytes) = (self.segments.path(self.next), self.sizes.of(self.next));
-            return Err(no_room(path, bytes));
+            let (path, bytes) = (
+                self.segments.path(self.next),
+                self.sizes.segment_bytes(self.next),
+            );
+            return Err(disk_full_error(path, bytes));
         }
         Err(std::mem::replace(&mut failed.error, DiskError::Failed))
     }
 
-    fn try_again(&mut self) {
+    fn retry_if_due(&mut self) {
         let due = |failed: &SpareRetry| failed.at.elapsed() >= failed.wait;
         let is_due = self.making.is_none() && self.failed.as_ref().is_some_and(due);
-        if is_due && !self.shared.is_keeping() {
-            self.begin();
+        if is_due && !self.shared.is_writing_snapshot() {
+            self.begin_creation();
         }
     }
 
     /// Takes the next segment, and begins to make another.
-    pub(crate) fn take(&mut self) -> Result<(SegmentNo, File), DiskError> {
-        self.need()?;
+    pub(crate) fn take_next(&mut self) -> Result<(SegmentNo, File), DiskError> {
+        self.wait_for_next()?;
         let Some(taken) = self.ready.pop_front() else {
             panic!("`need` has provided a segment");
         };
         self.top_up();
-        self.hurry_if_few();
+        self.raise_urgency_if_low();
         Ok(taken)
     }
 
     /// Waits for the segment that is being made.
-    pub(crate) fn wait(&mut self) {
+    pub(crate) fn wait_for_creation(&mut self) {
         if let Some(making) = self.making.take() {
             self.urgency.raise();
-            let made = making.recv().unwrap_or_else(|_| Err(gone()));
-            self.made(made);
+            let made = making.recv().unwrap_or_else(|_| Err(thread_ended_error()));
+            self.on_created(made);
         }
     }
 
     /// Takes the result of the segment that is being made, without waiting.
-    fn poll(&mut self) {
+    fn poll_creation(&mut self) {
         if let Some(making) = &self.making {
             match making.try_recv() {
-                Ok(made) => self.made(made),
+                Ok(made) => self.on_created(made),
                 Err(TryRecvError::Empty) => return,
-                Err(TryRecvError::Disconnected) => self.made(Err(gone())),
+                Err(TryRecvError::Disconnected) => self.on_created(Err(thread_ended_error())),
             }
             self.top_up();
         }
     }
 
-    fn made(&mut self, made: CreateResult) {
+    fn on_created(&mut self, made: CreateResult) {
         self.making = None;
         match made {
             Ok(file) => {
@@ -176,12 +179,12 @@ impl Spares {
                 self.next = self.next.next();
                 self.failed = None;
             }
-            Err((error, cost)) => self.failed = Some(self.failure(error, cost)),
+            Err((error, cost)) => self.failed = Some(self.plan_retry(error, cost)),
         }
     }
 
     /// If zeros were written in vain, they took space from other programs. So the pause grows.
-    fn failure(&self, error: DiskError, cost: FailureCost) -> SpareRetry {
+    fn plan_retry(&self, error: DiskError, cost: FailureCost) -> SpareRetry {
         let before = self.failed.as_ref().map_or(AGAIN, |failed| failed.wait);
         let wait = match cost {
             FailureCost::Nothing => AGAIN,
@@ -193,28 +196,31 @@ impl Spares {
 
     fn top_up(&mut self) {
         if self.ready.len() < AHEAD && self.making.is_none() && self.failed.is_none() {
-            self.begin();
+            self.begin_creation();
         }
     }
 
     /// The segment that is being made is urgent if at most the emergency segment is ready.
-    fn hurry_if_few(&self) {
+    fn raise_urgency_if_low(&self) {
         if self.ready.len() < AHEAD - 1 {
             self.urgency.raise();
         }
     }
 
     /// Begins to make the next segment. An earlier failure is reported until one succeeds.
-    fn begin(&mut self) {
+    fn begin_creation(&mut self) {
         assert!(self.making.is_none(), "one segment is created at a time");
         let (tell, made) = sync_channel(1);
-        let (segments, number, bytes) =
-            (self.segments.clone(), self.next, self.sizes.of(self.next));
+        let (segments, number, bytes) = (
+            self.segments.clone(),
+            self.next,
+            self.sizes.segment_bytes(self.next),
+        );
         self.urgency = Urgency::default();
-        self.hurry_if_few();
+        self.raise_urgency_if_low();
         let urgency = self.urgency.clone();
         // The receiver is gone when the server stops.
-        let work = move || drop(tell.send(make(&segments, number, bytes, &urgency)));
+        let work = move || drop(tell.send(create_segment(&segments, number, bytes, &urgency)));
         let path = self.segments.path(self.next);
         match thread::Builder::new()
             .name("log-spare".to_owned())
@@ -223,27 +229,35 @@ impl Spares {
             Ok(_detached) => self.making = Some(made),
             Err(error) => {
                 let error = DiskError::io("started for", &path)(error);
-                self.made(Err((error, FailureCost::Nothing)));
+                self.on_created(Err((error, FailureCost::Nothing)));
             }
         }
     }
 }
 
-fn make(segments: &Segments, number: SegmentNo, bytes: u64, urgency: &Urgency) -> CreateResult {
-    if !segments.may_hold(bytes) {
-        return Err((no_room(segments.path(number), bytes), FailureCost::Nothing));
+fn create_segment(
+    segments: &Segments,
+    number: SegmentNo,
+    bytes: u64,
+    urgency: &Urgency,
+) -> CreateResult {
+    if !segments.has_free_space(bytes) {
+        return Err((
+            disk_full_error(segments.path(number), bytes),
+            FailureCost::Nothing,
+        ));
     }
     let made = segments.make(number, bytes, urgency);
     made.map_err(|error| (error, FailureCost::Zeros))
 }
 
-fn gone() -> (DiskError, FailureCost) {
+fn thread_ended_error() -> (DiskError, FailureCost) {
     let error = io::Error::other("the thread that creates segments has ended");
     let error = DiskError::io("made", std::path::Path::new("the next segment"))(error);
     (error, FailureCost::Nothing)
 }
 
-fn no_room(path: PathBuf, bytes: u64) -> DiskError {
+fn disk_full_error(path: PathBuf, bytes: u64) -> DiskError {
     let error = io::ErrorKind::StorageFull.into();
     DiskError::Full { path, bytes, error }
 }

@@ -77,13 +77,13 @@ impl SuperblockFile {
             self.files.write(place, write.offset, &write.bytes)?;
             self.files.sync(place)?;
         }
-        Ok(pending.done())
+        Ok(pending.confirm_durable())
     }
 }
 
 #[cfg(test)]
 impl SuperblockFile {
-    pub(crate) fn break_file(&mut self, file: File) {
+    pub(crate) fn redirect_file(&mut self, file: File) {
         self.file = file;
     }
 }

@@ -54,12 +54,12 @@ impl Disk {
         upto: Slot,
         snapshot: SnapshotId,
     ) -> Result<Option<Truncation>, DiskError> {
-        self.shared.check()?;
+        self.shared.check_not_failed()?;
         assert!(
             upto <= snapshot.slot && snapshot.slot <= self.shared.newest_snapshot(),
             "what goes from the log stands in a durable snapshot of this server (rule 5)"
         );
-        let first = self.writer.first_needed(upto);
+        let first = self.writer.first_needed_segment(upto);
         let removes = |durable: &mut DurableSuperblock| {
             let now = durable.superblock();
             first >= now.first_segment

@@ -25,18 +25,18 @@ impl ArrivalClock {
     #[must_use]
     pub fn start() -> Self {
         let ticks = Arc::new(Mutex::new(PauseDetector::new(clock::now())));
-        drop(spawn(keep_ticking(Arc::downgrade(&ticks))));
+        drop(spawn(run_ticker(Arc::downgrade(&ticks))));
         Self(ticks)
     }
 
     /// The earliest time at which the data that the thread reads at the moment may have arrived.
     #[must_use]
-    pub fn earliest(&self) -> HostTime {
+    pub fn earliest_arrival(&self) -> HostTime {
         lock(&self.0).earliest_arrival(clock::now())
     }
 }
 
-async fn keep_ticking(ticks: Weak<Mutex<PauseDetector>>) {
+async fn run_ticker(ticks: Weak<Mutex<PauseDetector>>) {
     loop {
         clock::sleep(TICK).await;
         let Some(ticks) = ticks.upgrade() else {

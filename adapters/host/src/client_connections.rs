@@ -62,11 +62,11 @@ impl Connections {
     }
 
     /// Registers the request `tag`. Returns false if its connection has ended.
-    pub(crate) fn asked(&mut self, tag: Tag, request: &Request, now: HostTime) -> bool {
+    pub(crate) fn register_request(&mut self, tag: Tag, request: &Request, now: HostTime) -> bool {
         let ask = &request.ask;
         let waiting = TimedRequest {
             since: now,
-            measured: self.metrics.of(ask).clone(),
+            measured: self.metrics.latency_for(ask).clone(),
             zone: request.zone,
             may_take_long: matches!(ask, ClientRequest::Watch(_)),
             leaves: false,
@@ -77,7 +77,7 @@ impl Connections {
 
     /// Forgets the request `tag`: at once, or after one more reply if the caller `returns`. The
     /// result is the time at which the request came, if it was open.
-    pub(crate) fn gone(&mut self, tag: Tag, returns: bool) -> Option<HostTime> {
+    pub(crate) fn abandon_request(&mut self, tag: Tag, returns: bool) -> Option<HostTime> {
         let caller = self.open.get_mut(&tag.conn)?;
         if !returns {
             return Some(caller.waiting.remove(tag.request)?.since);
@@ -89,7 +89,7 @@ impl Connections {
 
     /// Forgets one open request of a connection that has ended, and returns it with the time at which
     /// it came. If there is none, it forgets the connection.
-    pub(crate) fn close(&mut self, conn: u64) -> Option<(Tag, HostTime)> {
+    pub(crate) fn close_next_request(&mut self, conn: u64) -> Option<(Tag, HostTime)> {
         let Some((request, waiting)) = self.open.get_mut(&conn)?.waiting.pop_first() else {
             self.open.remove(&conn);
             return None;
@@ -106,15 +106,15 @@ impl Connections {
             return;
         };
         let took = now.since(waiting.since).as_secs_f64();
-        if is_last(&reply) {
+        if is_final_reply(&reply) {
             waiting.measured.observe(took);
-            self.metrics.refused(&reply);
+            self.metrics.count_refusal(&reply);
             caller.waiting.remove(tag.request);
         } else if waiting.leaves {
             caller.waiting.remove(tag.request);
         } else if !waiting.may_take_long {
             waiting.measured.observe(took);
-            waiting.measured = self.metrics.zones.waits(waiting.zone).clone();
+            waiting.measured = self.metrics.zones.wait_histogram(waiting.zone).clone();
             waiting.may_take_long = true;
         }
         caller.replies.deliver(tag.request, reply);
@@ -126,7 +126,7 @@ impl Connections {
 
     /// Whether a caller waits for an answer that may come soon. Requests in a wait queue do not
     /// count.
-    pub(crate) fn are_owed(&self) -> bool {
+    pub(crate) fn has_pending_replies(&self) -> bool {
         let mut waiting = self.open.values().flat_map(|it| it.waiting.values());
         waiting.any(|waiting| !waiting.may_take_long)
     }
@@ -152,14 +152,13 @@ impl Connections {
     }
 
     /// The input that tells the node that a connection has caught up, if it was congested.
-    pub(crate) fn drained(&mut self, conn: u64) -> Option<Input> {
+    pub(crate) fn on_drained(&mut self, conn: u64) -> Option<Input> {
         let (caller, is_congested) = (self.open.get_mut(&conn)?, false);
         std::mem::take(&mut caller.is_congested).then_some(Input::Congestion { conn, is_congested })
     }
 }
 
-/// Whether this is the last reply to its request.
-fn is_last(reply: &Reply) -> bool {
+fn is_final_reply(reply: &Reply) -> bool {
     !matches!(
         reply,
         Reply::Decided {

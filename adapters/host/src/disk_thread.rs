@@ -54,7 +54,9 @@ impl<T: Send + 'static> DiskThread<T> {
     ) -> io::Result<()> {
         let (tell, told) = oneshot::channel();
         let name = self.name;
-        self.expect(async move { told.await.unwrap_or_else(|_| Err(gone(name))) });
+        self.begin_async(
+            async move { told.await.unwrap_or_else(|_| Err(thread_ended_error(name))) },
+        );
         // The receiver is gone when the server stops.
         let call: BlockingCall = Box::new(move || drop(tell.send(job())));
         match place {
@@ -68,13 +70,16 @@ impl<T: Send + 'static> DiskThread<T> {
     }
 
     /// Begins a job that waits without blocking a thread.
-    pub(crate) fn expect(&mut self, job: impl Future<Output = io::Result<T>> + Send + 'static) {
+    pub(crate) fn begin_async(
+        &mut self,
+        job: impl Future<Output = io::Result<T>> + Send + 'static,
+    ) {
         assert!(self.is_idle(), "{} has one job at a time", self.name);
         self.running = Some(Box::pin(job));
     }
 
     /// Waits until [`DiskThread::take_done`] has a result. Never returns if there is no job.
-    pub(crate) async fn ended(&mut self) {
+    pub(crate) async fn wait_done(&mut self) {
         poll_fn(|context| self.poll(context)).await;
     }
 
@@ -103,11 +108,11 @@ impl<T: Send + 'static> DiskThread<T> {
             Some(calls) => calls,
             None => self.calls.insert(start_thread(name)?),
         };
-        calls.send(call).map_err(|_| gone(name))
+        calls.send(call).map_err(|_| thread_ended_error(name))
     }
 }
 
-fn gone(name: &str) -> io::Error {
+fn thread_ended_error(name: &str) -> io::Error {
     io::Error::other(format!("the thread {name} has ended"))
 }
 

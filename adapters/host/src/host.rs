@@ -41,7 +41,7 @@ mod tests;
 mod wal;
 
 /// How long a stopping server waits for another leader, if it leads, and for outstanding replies.
-const LEAVE_PATIENCE: Duration = Duration::from_secs(1);
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long a stopping server waits after its last round, so that every connection can send its
 /// last replies.
 const FLUSH_PAUSE: Duration = Duration::from_millis(5);
@@ -193,7 +193,7 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
         Self {
             me: options.me,
             node,
-            snapshots: SnapshotThread::none(),
+            snapshots: SnapshotThread::unstarted(),
             log,
             peers,
             inbox,
@@ -201,7 +201,7 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
             syncer: Syncer::new(options.sync, metrics.syncs),
             superblock: DiskThread::new("superblock"),
             loader: DiskThread::new("log-read"),
-            place_of_jobs: options.sync.place_of_jobs(),
+            place_of_jobs: options.sync.job_thread(),
             metrics: metrics.node,
             audit: AuditLog::default(),
             api_keys: KeyExpiryWarnings::default(),
@@ -235,8 +235,11 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
 
     /// Publishes the configuration through `publisher`, now and after each change.
     #[must_use]
-    pub fn publishing(mut self, publisher: Publisher) -> Self {
-        self.callers.metrics.zones.know(publisher.now().shared());
+    pub fn with_publisher(mut self, publisher: Publisher) -> Self {
+        self.callers
+            .metrics
+            .zones
+            .add_zones(publisher.current().shared());
         self.publisher = Some(publisher);
         self
     }
@@ -258,43 +261,43 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
     ///
     /// The server must not continue.
     pub async fn run(mut self) -> Result<(), HostError> {
-        let keeper = self.log.keeper();
-        self.snapshots.start(keeper).map_err(disk("kept"))?;
+        let keeper = self.log.take_snapshot_store();
+        self.snapshots.start(keeper).map_err(disk_error("kept"))?;
         // The node may have outputs from its start.
         self.inputs.push(Input::Tick);
         while !self.stopping {
             let began = clock::now();
-            self.round()?;
+            self.run_round()?;
             // The sync of a fast disk is part of the round.
-            if standby::has_call() {
-                standby::make_call().await;
-                self.take_synced()?;
-                self.round()?;
+            if standby::has_pending_call() {
+                standby::run_pending_call().await;
+                self.take_sync_result()?;
+                self.run_round()?;
                 // Each sync may cause another, as when a single server ends many leases. So the
                 // result of this one waits until other tasks and inputs have had their turn.
-                standby::make_call().await;
+                standby::run_pending_call().await;
             }
             self.metrics.longest_round.observe(began, clock::now());
-            if self.may_go() {
+            if self.can_stop() {
                 clock::sleep(FLUSH_PAUSE).await;
                 break;
             }
             // Lets other tasks run, so that every ready connection passes its input. The more
             // connections share a round, the fewer writes and syncs there are.
             yield_now().await;
-            self.gather().await?;
+            self.gather_inputs().await?;
         }
         let Some(why) = self.failed else {
             return Ok(());
         };
-        self.snapshots = SnapshotThread::none(); // ends what they do now, which may fail
-        self.log.close().map_err(disk("synced"))?;
+        self.snapshots = SnapshotThread::unstarted(); // ends what they do now, which may fail
+        self.log.close().map_err(disk_error("synced"))?;
         Err(why)
     }
 
     /// Passes the gathered inputs to the node and handles its outputs, until there are no further
     /// inputs.
-    fn round(&mut self) -> Result<(), HostError> {
+    fn run_round(&mut self) -> Result<(), HostError> {
         while !self.inputs.is_empty() {
             // After the last of these inputs was received (rule 23), and anew for each group of
             // them.
@@ -303,16 +306,16 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
                 self.node.step(now, input, &mut self.outputs);
             }
             self.node.step(now, Input::Flush, &mut self.outputs);
-            self.do_outputs()?;
+            self.handle_outputs()?;
         }
         let now = clock::now();
-        self.audit.tell_rest(now);
+        self.audit.flush_suppressed(now);
         let asked_age = std::mem::take(&mut self.asked_age);
         if let Some(view) = self.node.view() {
-            self.metrics.see(&view, now);
+            self.metrics.update(&view, now);
             events::log_level(&mut self.level, &view);
             let ends = &self.metrics.api_key_end;
-            self.api_keys.look(&view, now, ends);
+            self.api_keys.check_expiry(&view, now, ends);
             let now = (view.applied, view.machine.stamp());
             for (mut count, tell) in asked_age {
                 match count.as_mut().map_or(Some(0), |it| it.resume(view.machine)) {
@@ -325,7 +328,7 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
         Ok(())
     }
 
-    fn do_outputs(&mut self) -> Result<(), HostError> {
+    fn handle_outputs(&mut self) -> Result<(), HostError> {
         let mut outputs = std::mem::take(&mut self.outputs);
         let now = clock::now();
         for output in outputs.drain(..) {
@@ -349,10 +352,10 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
                 Output::SnapshotDone { id, chunks, keep } => self.end_snapshot(id, chunks, keep),
                 Output::Truncate { upto, snapshot } => self.truncate = Some((upto, snapshot)),
                 Output::LoadChunk { id, index } => self.load_chunk(id, index),
-                Output::Configured { config } => self.configured(*config),
+                Output::Configured { config } => self.on_config_changed(*config),
                 Output::Event(note) => {
-                    self.metrics.note(&note);
-                    self.note(note);
+                    self.metrics.count_event(&note);
+                    self.on_operator_event(note);
                 }
                 Output::Halt { reason } => self.halt(reason)?,
             }
@@ -382,11 +385,11 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
     }
 
     /// Takes everything that is ready. Waits if nothing is, unless the host may stop already.
-    async fn gather(&mut self) -> Result<(), HostError> {
+    async fn gather_inputs(&mut self) -> Result<(), HostError> {
         self.take_ready()?;
         let is_idle = self.inputs.is_empty() && self.asked_age.is_empty();
-        if is_idle && !self.stopping && !self.may_go() {
-            self.wait().await;
+        if is_idle && !self.stopping && !self.can_stop() {
+            self.wait_for_input().await;
             self.take_ready()?;
         }
         Ok(())
@@ -394,28 +397,27 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
 
     /// Takes everything that is ready, without waiting.
     fn take_ready(&mut self) -> Result<(), HostError> {
-        self.take_synced()?;
-        self.take_superblock()?;
-        self.take_loaded()?;
-        self.take_snapshots()?;
-        self.take_space()?;
+        self.take_sync_result()?;
+        self.take_superblock_result()?;
+        self.take_load_result()?;
+        self.take_snapshot_results()?;
+        self.check_disk_space()?;
         self.take_from_peers();
         self.take_from_callers();
         self.callers.flush();
-        self.take_due()
+        self.handle_deadlines()
     }
 
-    /// Handles deadlines that have passed.
-    fn take_due(&mut self) -> Result<(), HostError> {
+    fn handle_deadlines(&mut self) -> Result<(), HostError> {
         let now = clock::now();
         if self.node.wake_at().is_some_and(|when| when <= now) {
             self.inputs.push(Input::Tick);
         }
-        self.write_due(now)
+        self.run_due_writes(now)
     }
 
     /// Waits for a peer, a caller, the disk or the next deadline, and keeps what arrived.
-    async fn wait(&mut self) {
+    async fn wait_for_input(&mut self) {
         let trailing = self.trailing_seal_at.filter(|_| self.syncer.is_idle());
         let wakes = [
             self.node.wake_at(),
@@ -426,34 +428,34 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
         let wake_at = wakes.into_iter().flatten().min();
         let wake_at = wake_at.unwrap_or(HostTime::MAX);
         select! { biased;
-            () = self.syncer.ended() => {}
-            () = self.superblock.ended() => {}
-            () = self.loader.ended() => {}
-            event = self.snapshots.ended() => self.event = Some(event),
+            () = self.syncer.wait_done() => {}
+            () = self.superblock.wait_done() => {}
+            () = self.loader.wait_done() => {}
+            event = self.snapshots.wait_result() => self.event = Some(event),
             told = self.inbox.peers.recv() => match told {
                 Some(told) => self.from_peer = Some(told),
                 // All senders were dropped, so no further input can arrive.
                 None => self.stopping = true,
             },
             told = self.inbox.callers.recv() => self.from_caller = told,
-            () = self.alarm.ring(wake_at) => {}
+            () = self.alarm.wait_until(wake_at) => {}
         }
     }
 
     /// Whether the host can stop without waiting any longer. After a halt the same process may open
     /// the disk again. So the last syncs must have ended, since a failure would be missed
     /// otherwise.
-    fn may_go(&self) -> bool {
+    fn can_stop(&self) -> bool {
         let is_disk_idle = self.syncer.is_idle() && self.superblock.is_idle();
         let halted = self.failed.is_some() && is_disk_idle;
         let leads = self.status.borrow().leading.is_some();
         // It visits the open requests, so only a server that is leaving asks.
-        let is_done = || (!leads || self.stays) && !self.callers.are_owed();
+        let is_done = || (!leads || self.stays) && !self.callers.has_pending_replies();
         let leaves = |until| clock::now() >= until || is_done();
         halted || self.leaving.is_some_and(leaves)
     }
 }
 
-const fn disk(doing: &'static str) -> impl FnOnce(io::Error) -> HostError {
+const fn disk_error(doing: &'static str) -> impl FnOnce(io::Error) -> HostError {
     move |error| HostError::Disk { doing, error }
 }

@@ -37,7 +37,7 @@ pub use log_rate_limit::LogRateLimiter;
 pub use metrics::Metrics;
 pub use node_sender::{AgeCounts, Conn, LogInstant, NodeSender, QueueFull, Replies, Stopped};
 pub use peers::Peers;
-pub use published_config::{PublishedConfig, Publisher, publish};
+pub use published_config::{PublishedConfig, Publisher, config_channel};
 pub use refused_credentials::log_refused_credential;
 pub use syncer::SyncMode;
 

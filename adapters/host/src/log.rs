@@ -39,7 +39,7 @@ pub trait Log: Send + 'static {
 
     /// Whether the segment for `record`, or for a trailing seal, is still being made. The host then
     /// does not append or seal, and asks again later.
-    fn waits_for_segment(&mut self, record: Option<&Record>) -> bool {
+    fn is_segment_pending(&mut self, record: Option<&Record>) -> bool {
         let _ = record;
         false
     }
@@ -55,7 +55,7 @@ pub trait Log: Send + 'static {
     }
 
     /// The keeper of the snapshots, for a thread of its own. `None` if there are none. Called once.
-    fn keeper(&mut self) -> Option<Box<dyn SnapshotStore<Self::Truncation>>> {
+    fn take_snapshot_store(&mut self) -> Option<Box<dyn SnapshotStore<Self::Truncation>>> {
         None
     }
 
@@ -91,9 +91,9 @@ pub trait Log: Send + 'static {
     /// A job that writes a promise to the superblock, with the new membership if an epoch begins with
     /// it. The promise is durable when the job ends. No other change of the superblock begins
     /// until then.
-    fn promise(&mut self, ballot: Ballot, membership: Option<Membership>) -> DiskJob<()>;
+    fn store_promise(&mut self, ballot: Ballot, membership: Option<Membership>) -> DiskJob<()>;
 
-    /// Like [`Log::promise`], for a level. A log that is always made at the latest level never gets
+    /// Like [`Log::store_promise`], for a level. A log that is always made at the latest level never gets
     /// this call.
     fn store_level(&mut self, level: Level) -> DiskJob<()> {
         let _ = level;
@@ -117,26 +117,26 @@ pub trait Log: Send + 'static {
 
 /// Keeps snapshots, and removes the part of the log that they replace. Its calls may take long.
 ///
-/// Any error but that of [`SnapshotStore::load`] stops the server.
+/// Any error but that of [`SnapshotStore::load_chunk`] stops the server.
 pub trait SnapshotStore<Truncation>: Send {
     /// Adds a chunk to the snapshot that is being written. The chunk with index 0 begins a new
     /// snapshot and drops an unfinished one.
     ///
     /// # Errors
     ///
-    /// The disk failed. If it is full, [`SnapshotStore::done`] reports that.
-    fn chunk(&mut self, slot: Slot, index: u32, bytes: &Bytes) -> io::Result<()>;
+    /// The disk failed. If it is full, [`SnapshotStore::finish_snapshot`] reports that.
+    fn write_chunk(&mut self, slot: Slot, index: u32, bytes: &Bytes) -> io::Result<()>;
 
     /// Announces that the next chunk is the first of a peer's snapshot, which must be restored
     /// while it is written.
-    fn receive(&mut self, received: SnapshotRestorePlan);
+    fn begin_receive(&mut self, received: SnapshotRestorePlan);
 
     /// Drops the snapshot that is being written, if there is one, and frees its space.
     ///
     /// # Errors
     ///
     /// The disk failed.
-    fn give_up(&mut self) -> io::Result<()>;
+    fn abort_snapshot(&mut self) -> io::Result<()>;
 
     /// Finishes the snapshot that is being written: makes it durable and gives it its name. A
     /// snapshot of a peer is kept only if it could be restored. Afterwards snapshots other than the
@@ -145,7 +145,7 @@ pub trait SnapshotStore<Truncation>: Send {
     /// # Errors
     ///
     /// The disk failed.
-    fn done(
+    fn finish_snapshot(
         &mut self,
         id: SnapshotId,
         chunks: u32,
@@ -157,7 +157,7 @@ pub trait SnapshotStore<Truncation>: Send {
     /// # Errors
     ///
     /// The chunk can't be read. The server continues.
-    fn load(&mut self, id: SnapshotId, index: u32) -> io::Result<Option<Bytes>>;
+    fn load_chunk(&mut self, id: SnapshotId, index: u32) -> io::Result<Option<Bytes>>;
 
     /// Changes the superblock so that a part of the log does not count any more. The change is
     /// durable when this returns, and not before. This does nothing else, since a promise may wait
@@ -173,7 +173,7 @@ pub trait SnapshotStore<Truncation>: Send {
     /// # Errors
     ///
     /// The disk failed.
-    fn tidy(&mut self) -> io::Result<()>;
+    fn remove_truncated(&mut self) -> io::Result<()>;
 }
 
 /// The result of writing a snapshot.
@@ -212,7 +212,7 @@ pub trait SealedGroup: Send + 'static {
 
     /// How long a simulated disk takes. The host waits for this time before it calls
     /// [`SealedGroup::sync`]. A real disk returns `None`, and takes its time in `sync`.
-    fn pace(&self) -> Option<Duration> {
+    fn simulated_delay(&self) -> Option<Duration> {
         None
     }
 }

@@ -5,7 +5,7 @@ use tenure_core::base::time::HostTime;
 use tenure_rt::lock;
 
 /// Lines that are written in one second.
-const TOLD_A_SECOND: u32 = 10;
+const LINES_PER_SECOND: u32 = 10;
 
 /// Lets ten lines a second through, and counts the others.
 #[derive(Debug, Default)]
@@ -20,13 +20,13 @@ struct LogRateWindow {
 
 impl LogRateLimiter {
     /// How many were left out since the last line; none if this one is to be, too.
-    pub fn tell(&self, now: HostTime) -> Option<u64> {
+    pub fn try_log(&self, now: HostTime) -> Option<u64> {
         let mut second = lock(&self.0);
-        let number = number_of(now);
+        let number = window_number(now);
         if second.number != number {
             (second.number, second.told) = (number, 0);
         }
-        if second.told == TOLD_A_SECOND {
+        if second.told == LINES_PER_SECOND {
             second.untold += 1;
             return None;
         }
@@ -35,22 +35,22 @@ impl LogRateLimiter {
     }
 
     /// How many were left out, once their second is over: for a log in which no other line may follow.
-    pub fn rest(&self, now: HostTime) -> u64 {
+    pub fn take_suppressed(&self, now: HostTime) -> u64 {
         let mut second = lock(&self.0);
-        match second.number == number_of(now) {
+        match second.number == window_number(now) {
             true => 0,
             false => std::mem::take(&mut second.untold),
         }
     }
 }
 
-const fn number_of(now: HostTime) -> u64 {
+const fn window_number(now: HostTime) -> u64 {
     now.as_nanos() / 1_000_000_000
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{LogRateLimiter, TOLD_A_SECOND};
+    use super::{LINES_PER_SECOND, LogRateLimiter};
     use tenure_core::base::time::HostTime;
 
     #[test]
@@ -59,15 +59,19 @@ mod tests {
         let at = |millis: u64| HostTime::from_nanos(millis * 1_000_000);
         let told = |from: u64| {
             (0..50)
-                .filter(|more| lines.tell(at(from + more)).is_some())
+                .filter(|more| lines.try_log(at(from + more)).is_some())
                 .count()
         };
-        assert_eq!(told(7_000), usize::try_from(TOLD_A_SECOND).unwrap());
-        assert_eq!(lines.tell(at(8_000)), Some(40));
-        assert_eq!(lines.tell(at(8_001)), Some(0));
+        assert_eq!(told(7_000), usize::try_from(LINES_PER_SECOND).unwrap());
+        assert_eq!(lines.try_log(at(8_000)), Some(40));
+        assert_eq!(lines.try_log(at(8_001)), Some(0));
         told(9_000);
-        assert_eq!(lines.rest(at(9_999)), 0, "there may be more of them");
-        assert_eq!(lines.rest(at(10_000)), 40);
-        assert_eq!(lines.rest(at(10_001)), 0);
+        assert_eq!(
+            lines.take_suppressed(at(9_999)),
+            0,
+            "there may be more of them"
+        );
+        assert_eq!(lines.take_suppressed(at(10_000)), 40);
+        assert_eq!(lines.take_suppressed(at(10_001)), 0);
     }
 }

@@ -69,7 +69,7 @@ impl Metrics {
         let build = Opts::new("tenure_build_info", help)
             .const_label("version", env!("CARGO_PKG_VERSION"))
             .const_label("level", Level::LATEST.get().to_string());
-        shown(registry, IntGauge::with_opts(build)).set(1);
+        register(registry, IntGauge::with_opts(build)).set(1);
         Self {
             node: NodeMetrics::new(registry),
             requests: RequestMetrics::new(registry),
@@ -122,13 +122,13 @@ pub(crate) struct NodeMetrics {
 
 impl NodeMetrics {
     fn new(registry: &Registry) -> Self {
-        let gauge = |name, help| shown(registry, IntGauge::new(name, help));
-        let counter = |name, help| shown(registry, IntCounter::new(name, help));
+        let gauge = |name, help| register(registry, IntGauge::new(name, help));
+        let counter = |name, help| register(registry, IntCounter::new(name, help));
         let help = "Entries in the queues of this server.";
         let queues = IntGaugeVec::new(Opts::new("tenure_queue_length", help), &["queue"]);
-        let queues = shown(registry, queues);
+        let queues = register(registry, queues);
         let help = "Serious faults, by kind.";
-        let faults = counters(registry, "tenure_faults_total", help, "kind");
+        let faults = register_counters(registry, "tenure_faults_total", help, "kind");
         Self {
             records: counter("tenure_log_records_total", "Records written to the log."),
             longest_round: LongestRound::new(registry),
@@ -162,7 +162,7 @@ impl NodeMetrics {
             queues: ["log", "line", "reads", "watches"]
                 .map(|queue| queues.with_label_values(&[queue])),
             heard: queues.with_label_values(&["peers"]),
-            decisions: durations(
+            decisions: register_histogram(
                 registry,
                 "tenure_log_decision_duration_seconds",
                 "Time from the proposal of an entry by this leader until a majority stored it.",
@@ -190,8 +190,8 @@ impl NodeMetrics {
         }
     }
 
-    pub(crate) fn see(&mut self, view: &NodeView<'_>, now: HostTime) {
-        self.sampled.see(view, now);
+    pub(crate) fn update(&mut self, view: &NodeView<'_>, now: HostTime) {
+        self.sampled.sample_if_due(view, now);
         self.leads.set(i64::from(view.role == "leader"));
         self.knows_leader.set(i64::from(view.leader.is_some()));
         self.gives_locks.set(i64::from(view.gives_locks));
@@ -204,7 +204,7 @@ impl NodeMetrics {
         self.grants.set(as_gauge(view.machine.grants_len()));
         self.tickets.set(as_gauge(view.machine.tickets_len()));
         self.sessions.set(as_gauge(view.machine.sessions_len()));
-        let count = view.machine.noted();
+        let count = view.machine.recorded_event_count();
         let before = std::mem::replace(&mut self.changes_seen, count);
         self.changes
             .inc_by(count.checked_sub(before).unwrap_or(count));
@@ -213,11 +213,11 @@ impl NodeMetrics {
         }
     }
 
-    pub(crate) fn room(&self, space: DiskSpace) {
+    pub(crate) fn set_disk_space(&self, space: DiskSpace) {
         self.disk_full.set(i64::from(space != DiskSpace::Enough));
     }
 
-    pub(crate) fn note(&self, note: &OperatorEvent) {
+    pub(crate) fn count_event(&self, note: &OperatorEvent) {
         match note {
             OperatorEvent::Leading { .. } => self.elections.inc(),
             OperatorEvent::WrongProof { times, .. } => self.wrong_proofs.inc_by(*times),
@@ -273,10 +273,10 @@ impl RequestMetrics {
             "Time from the start of a request until its first answer.",
         );
         let durations = durations.buckets(SHORT.to_vec());
-        let durations = shown(registry, HistogramVec::new(durations, &["operation"]));
+        let durations = register(registry, HistogramVec::new(durations, &["operation"]));
         let of = |operation| durations.with_label_values(&[operation]);
         let help = "Refused requests, by code.";
-        let refusals = counters(registry, "tenure_refusals_total", help, "code");
+        let refusals = register_counters(registry, "tenure_refusals_total", help, "code");
         let refusals = codes::ALL.iter().map(|code| {
             let counter = refusals.with_label_values(&[code.name]);
             (code.number, counter)
@@ -300,7 +300,7 @@ impl RequestMetrics {
     }
 
     /// The metric for the time until the first answer to `ask`.
-    pub(crate) const fn of(&self, ask: &ClientRequest) -> &Histogram {
+    pub(crate) const fn latency_for(&self, ask: &ClientRequest) -> &Histogram {
         match ask {
             ClientRequest::Acquire(_) => &self.acquire,
             ClientRequest::Release { .. }
@@ -325,15 +325,15 @@ impl RequestMetrics {
     }
 
     /// Counts the refusal, if `reply` is one.
-    pub(crate) fn refused(&self, reply: &Reply) {
-        let code = refusal(reply);
+    pub(crate) fn count_refusal(&self, reply: &Reply) {
+        let code = refusal_code(reply);
         if let Some(counter) = code.and_then(|code| self.refusals.get(&code.number)) {
             counter.inc();
         }
     }
 }
 
-const fn refusal(reply: &Reply) -> Option<Code> {
+const fn refusal_code(reply: &Reply) -> Option<Code> {
     match reply {
         Reply::Decided {
             answer: Answer::Refused(refusal),
@@ -373,7 +373,10 @@ const fn refusal(reply: &Reply) -> Option<Code> {
 /// # Panics
 ///
 /// The name of the metric is invalid, or `registry` has it already.
-pub fn shown<M: Collector + Clone + 'static>(registry: &Registry, new: prometheus::Result<M>) -> M {
+pub fn register<M: Collector + Clone + 'static>(
+    registry: &Registry,
+    new: prometheus::Result<M>,
+) -> M {
     let metric = new.expect(VALID);
     let registered = registry.register(Box::new(metric.clone()));
     registered.expect(VALID);
@@ -381,17 +384,17 @@ pub fn shown<M: Collector + Clone + 'static>(registry: &Registry, new: prometheu
 }
 
 /// Registers counters with one label.
-fn counters(registry: &Registry, name: &str, help: &str, label: &str) -> IntCounterVec {
-    shown(
+fn register_counters(registry: &Registry, name: &str, help: &str, label: &str) -> IntCounterVec {
+    register(
         registry,
         IntCounterVec::new(Opts::new(name, help), &[label]),
     )
 }
 
 /// Registers a histogram of short durations.
-fn durations(registry: &Registry, name: &str, help: &str) -> Histogram {
+fn register_histogram(registry: &Registry, name: &str, help: &str) -> Histogram {
     let options = HistogramOpts::new(name, help).buckets(SHORT.to_vec());
-    shown(registry, Histogram::with_opts(options))
+    register(registry, Histogram::with_opts(options))
 }
 
 /// Registers new metrics whose values `measure` sets for each scrape.
@@ -399,7 +402,7 @@ fn durations(registry: &Registry, name: &str, help: &str) -> Histogram {
 /// # Panics
 ///
 /// `registry` has one of them already.
-pub fn shown_fresh(
+pub fn register_on_scrape(
     registry: &Registry,
     metrics: Vec<Box<dyn Collector>>,
     measure: impl Fn() + Send + Sync + 'static,

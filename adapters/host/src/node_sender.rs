@@ -5,7 +5,7 @@ use crate::metrics::RefusedConnections;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use tenure_core::base::ids::{Boot, NodeId, Slot, Tag};
-use tenure_core::base::limits::with_reserve;
+use tenure_core::base::limits::capacity_with_reserve;
 use tenure_core::base::time::ClusterTime;
 use tenure_core::collections::fair_queue::{Lane, LaneCounts};
 use tenure_core::node::Secrets;
@@ -31,7 +31,7 @@ pub trait Replies: Send {
     fn flush(&mut self) {}
 
     /// Whether the connection lags behind with its replies, after a flush. The node then builds no
-    /// answers to its queries until it calls [`Conn::drained`].
+    /// answers to its queries until it calls [`Conn::report_drained`].
     fn is_congested(&mut self) -> bool {
         false
     }
@@ -84,9 +84,9 @@ pub(crate) struct QueuePermit {
 }
 
 impl QueuePermit {
-    fn take(lanes: &Arc<Mutex<LaneCounts>>, lane: Lane) -> Result<Self, QueueFull> {
+    fn try_acquire(lanes: &Arc<Mutex<LaneCounts>>, lane: Lane) -> Result<Self, QueueFull> {
         let mut counts = lock(lanes);
-        if !counts.has_room(lane, CALLER_QUEUE) {
+        if !counts.has_capacity(lane, CALLER_QUEUE) {
             return Err(QueueFull);
         }
         counts.add(lane);
@@ -105,7 +105,7 @@ impl Drop for QueuePermit {
 /// A position in the log, and the cluster's time there.
 pub type LogInstant = (Slot, ClusterTime);
 
-/// The answer to [`NodeSender::age`].
+/// The answer to [`NodeSender::count_older_than`].
 #[derive(Clone, Debug)]
 pub struct AgeCounts {
     /// The current moment.
@@ -135,7 +135,7 @@ impl NodeSender {
     /// Makes a sender, and the inbox of its host.
     pub fn new() -> (Self, Inbox) {
         let (peers, from_peers) = mpsc::channel(PEER_QUEUE);
-        let (callers, from_callers) = mpsc::channel(with_reserve(CALLER_QUEUE));
+        let (callers, from_callers) = mpsc::channel(capacity_with_reserve(CALLER_QUEUE));
         let sender = Self {
             peers,
             callers,
@@ -151,7 +151,7 @@ impl NodeSender {
     }
 
     /// The metric that counts refused connections.
-    pub const fn refused(&self) -> &RefusedConnections {
+    pub const fn refused_connections(&self) -> &RefusedConnections {
         &self.refused
     }
 
@@ -160,8 +160,14 @@ impl NodeSender {
     /// # Errors
     ///
     /// The server is stopping.
-    pub async fn said(&self, from: NodeId, boot: Boot, message: Message) -> Result<(), Stopped> {
-        self.tell(PeerEvent::Said(from, boot, message)).await
+    pub async fn send_peer_message(
+        &self,
+        from: NodeId,
+        boot: Boot,
+        message: Message,
+    ) -> Result<(), Stopped> {
+        self.send_peer_event(PeerEvent::Said(from, boot, message))
+            .await
     }
 
     /// Reports that the connection to a peer was made, or broke.
@@ -169,22 +175,22 @@ impl NodeSender {
     /// # Errors
     ///
     /// The server is stopping.
-    pub async fn link(&self, peer: NodeId, up: bool) -> Result<(), Stopped> {
-        self.tell(PeerEvent::Link(peer, up)).await
+    pub async fn report_link_state(&self, peer: NodeId, up: bool) -> Result<(), Stopped> {
+        self.send_peer_event(PeerEvent::Link(peer, up)).await
     }
 
     /// Asks the host to stop.
     pub async fn stop(&self) {
-        self.end(PeerEvent::Stop).await;
+        self.send_shutdown(PeerEvent::Stop).await;
     }
 
     /// Asks the host to stop, because this server can't serve.
     pub async fn fail(&self, why: HostError) {
-        self.end(PeerEvent::Fail(why)).await;
+        self.send_shutdown(PeerEvent::Fail(why)).await;
     }
 
-    async fn end(&self, how: PeerEvent) {
-        if self.tell(how).await.is_err() {
+    async fn send_shutdown(&self, how: PeerEvent) {
+        if self.send_peer_event(how).await.is_err() {
             tracing::debug!("the node has already stopped");
         }
     }
@@ -197,7 +203,8 @@ impl NodeSender {
     /// The server is stopping.
     pub async fn open(&self, replies: Box<dyn Replies>) -> Result<Conn, Stopped> {
         let id = self.conns.fetch_add(1, Ordering::Relaxed);
-        self.ask(CallerEvent::Open(id, replies)).await?;
+        self.send_caller_event(CallerEvent::Open(id, replies))
+            .await?;
         let (callers, lanes) = (self.callers.clone(), Arc::clone(&self.lanes));
         Ok(Conn { id, callers, lanes })
     }
@@ -208,8 +215,13 @@ impl NodeSender {
     /// # Errors
     ///
     /// The server is stopping.
-    pub async fn rotate(&self, secrets: Secrets, authorities: Vec<String>) -> Result<(), Stopped> {
-        self.ask(CallerEvent::Secrets(secrets, authorities)).await
+    pub async fn rotate_secrets(
+        &self,
+        secrets: Secrets,
+        authorities: Vec<String>,
+    ) -> Result<(), Stopped> {
+        self.send_caller_event(CallerEvent::Secrets(secrets, authorities))
+            .await
     }
 
     /// Counts the grants and sessions that began at or before a moment. Without one the result
@@ -218,17 +230,17 @@ impl NodeSender {
     /// # Errors
     ///
     /// The server is stopping.
-    pub async fn age(&self, than: Option<LogInstant>) -> Result<AgeCounts, Stopped> {
+    pub async fn count_older_than(&self, than: Option<LogInstant>) -> Result<AgeCounts, Stopped> {
         let (tell, told) = oneshot::channel();
-        self.ask(CallerEvent::Age(than, tell)).await?;
+        self.send_caller_event(CallerEvent::Age(than, tell)).await?;
         told.await.map_err(|_| Stopped)
     }
 
-    async fn ask(&self, what: CallerEvent) -> Result<(), Stopped> {
+    async fn send_caller_event(&self, what: CallerEvent) -> Result<(), Stopped> {
         self.callers.send(what).await.map_err(|_| Stopped)
     }
 
-    async fn tell(&self, what: PeerEvent) -> Result<(), Stopped> {
+    async fn send_peer_event(&self, what: PeerEvent) -> Result<(), Stopped> {
         self.peers.send(what).await.map_err(|_| Stopped)
     }
 }
@@ -247,16 +259,16 @@ impl Conn {
     /// # Errors
     ///
     /// The queue is full, or the server is stopping: answer "busy".
-    pub fn request(&self, request: u64, what: impl Into<Box<Request>>) -> Result<(), QueueFull> {
+    pub fn try_submit(&self, request: u64, what: impl Into<Box<Request>>) -> Result<(), QueueFull> {
         let what = what.into();
-        let place = QueuePermit::take(&self.lanes, what.lane())?;
+        let place = QueuePermit::try_acquire(&self.lanes, what.lane())?;
         let request = CallerEvent::Request(self.tag(request), what, Some(place));
         self.callers.try_send(request).map_err(|_| QueueFull)
     }
 
-    /// Passes on a request, as [`Self::request`], and waits while the queue is full.
-    pub async fn insist(&self, request: u64, what: Request) {
-        self.tell(CallerEvent::Request(
+    /// Passes on a request, as [`Self::try_submit`], and waits while the queue is full.
+    pub async fn submit(&self, request: u64, what: Request) {
+        self.send_event(CallerEvent::Request(
             self.tag(request),
             Box::new(what),
             None,
@@ -267,22 +279,22 @@ impl Conn {
     /// The caller does not wait for the answer to `request` any more. With `returns`, the caller is
     /// told that its claim waits and that it may ask again later. This needs one more reply, which
     /// confirms that the log has the claim.
-    pub async fn gone(&self, request: u64, returns: bool) {
+    pub async fn abandon_request(&self, request: u64, returns: bool) {
         let tag = self.tag(request);
-        self.tell(CallerEvent::Gone { tag, returns }).await;
+        self.send_event(CallerEvent::Gone { tag, returns }).await;
     }
 
     /// The connection has caught up, after [`Replies::is_congested`].
-    pub async fn drained(&self) {
-        self.tell(CallerEvent::Drained(self.id)).await;
+    pub async fn report_drained(&self) {
+        self.send_event(CallerEvent::Drained(self.id)).await;
     }
 
     /// Ends the connection, and with it all its requests.
     pub async fn close(self) {
-        self.tell(CallerEvent::Close(self.id)).await;
+        self.send_event(CallerEvent::Close(self.id)).await;
     }
 
-    async fn tell(&self, what: CallerEvent) {
+    async fn send_event(&self, what: CallerEvent) {
         // A host that has stopped knows no connections.
         drop(self.callers.send(what).await);
     }

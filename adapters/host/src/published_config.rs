@@ -14,17 +14,17 @@ pub struct Publisher(watch::Sender<(Arc<Config>, Level)>);
 pub struct PublishedConfig(watch::Receiver<(Arc<Config>, Level)>);
 
 /// Makes a pair that begins with `config`, and without a stored level.
-pub fn publish(config: Config) -> (Publisher, PublishedConfig) {
+pub fn config_channel(config: Config) -> (Publisher, PublishedConfig) {
     let (publisher, published) = watch::channel((Arc::new(config), Level::FIRST));
     (Publisher(publisher), PublishedConfig(published))
 }
 
 impl Publisher {
-    pub(crate) fn now(&self) -> Arc<Config> {
+    pub(crate) fn current(&self) -> Arc<Config> {
         Arc::clone(&self.0.borrow().0)
     }
 
-    pub(crate) fn tell(&self, config: Config) {
+    pub(crate) fn publish(&self, config: Config) {
         self.0.send_modify(|(now, _)| *now = Arc::new(config));
     }
 
@@ -36,7 +36,7 @@ impl Publisher {
 
 impl PublishedConfig {
     /// The current configuration.
-    pub fn now(&self) -> Arc<Config> {
+    pub fn current(&self) -> Arc<Config> {
         Arc::clone(&self.0.borrow().0)
     }
 

@@ -10,7 +10,7 @@ use tracing::field::display;
 /// Logs that the credential of a client was refused, at most ten times a second.
 pub fn log_refused_credential(from: Option<IpAddr>, why: &str) {
     static LINES: LazyLock<LogRateLimiter> = LazyLock::new(LogRateLimiter::default);
-    if let Some(untold) = LINES.tell(clock::now()) {
+    if let Some(untold) = LINES.try_log(clock::now()) {
         let (from, untold) = (from.map(display), (untold > 0).then_some(untold));
         tracing::warn!(target: "audit", from, untold, "refused: {why}");
     }

@@ -58,7 +58,7 @@ pub(crate) struct SnapshotThread<T> {
 impl<T> SnapshotJob<T> {
     /// How many jobs of this kind may be under way. Each kind has its own limit, so that none of them
     /// fills the queue.
-    const fn limit(&self) -> usize {
+    const fn max_in_flight(&self) -> usize {
         match self {
             Self::Chunk(..) => SNAPSHOT_CHUNKS_OPEN,
             Self::Load(..) => LOADS_MAX,
@@ -69,7 +69,7 @@ impl<T> SnapshotJob<T> {
 
 impl<T: Send + 'static> SnapshotThread<T> {
     /// Begins without a thread.
-    pub(crate) fn none() -> Self {
+    pub(crate) fn unstarted() -> Self {
         Self {
             jobs: None,
             events: mpsc::channel(JOBS_MAX).1,
@@ -89,7 +89,7 @@ impl<T: Send + 'static> SnapshotThread<T> {
         let stop = Arc::clone(&self.stopping);
         let work = move || {
             for job in jobs {
-                let event = run(&mut *keeper, job);
+                let event = run_job(&mut *keeper, job);
                 let failed = matches!(event, JobResult::Failed(..));
                 // The receiver is gone when the server stops.
                 if tell.blocking_send(event).is_err() || failed || stop.load(Ordering::Relaxed) {
@@ -116,7 +116,7 @@ impl<T: Send + 'static> SnapshotThread<T> {
             return false;
         };
         let kind = discriminant(&job);
-        if self.open.iter().filter(|open| **open == kind).count() >= job.limit() {
+        if self.open.iter().filter(|open| **open == kind).count() >= job.max_in_flight() {
             return false;
         }
         self.open.push_back(kind);
@@ -126,30 +126,30 @@ impl<T: Send + 'static> SnapshotThread<T> {
     }
 
     /// The result of a finished job, if there is one.
-    pub(crate) fn take_event(&mut self) -> Option<JobResult<T>> {
+    pub(crate) fn take_result(&mut self) -> Option<JobResult<T>> {
         match self.events.try_recv() {
-            Ok(event) => Some(self.note(event)),
+            Ok(event) => Some(self.on_job_done(event)),
             Err(TryRecvError::Empty) => None,
-            Err(TryRecvError::Disconnected) => self.jobs.is_some().then(gone),
+            Err(TryRecvError::Disconnected) => self.jobs.is_some().then(thread_ended_result),
         }
     }
 
     /// Waits for the result of a job. Without a thread it never returns.
-    pub(crate) async fn ended(&mut self) -> JobResult<T> {
+    pub(crate) async fn wait_result(&mut self) -> JobResult<T> {
         match self.events.recv().await {
-            Some(event) => self.note(event),
-            None if self.jobs.is_some() => gone(),
+            Some(event) => self.on_job_done(event),
+            None if self.jobs.is_some() => thread_ended_result(),
             None => std::future::pending().await,
         }
     }
 
-    fn note(&mut self, event: JobResult<T>) -> JobResult<T> {
+    fn on_job_done(&mut self, event: JobResult<T>) -> JobResult<T> {
         self.open.pop_front();
         event
     }
 }
 
-fn gone<T>() -> JobResult<T> {
+fn thread_ended_result<T>() -> JobResult<T> {
     let error = io::Error::other("the snapshot thread has ended");
     JobResult::Failed("kept", error)
 }
@@ -168,28 +168,34 @@ impl<T> Drop for SnapshotThread<T> {
     }
 }
 
-fn run<T>(keeper: &mut dyn SnapshotStore<T>, job: SnapshotJob<T>) -> JobResult<T> {
+fn run_job<T>(keeper: &mut dyn SnapshotStore<T>, job: SnapshotJob<T>) -> JobResult<T> {
     let (doing, event) = match job {
         SnapshotJob::Chunk(slot, index, bytes, received) => {
             if let Some(received) = received {
-                keeper.receive(*received);
+                keeper.begin_receive(*received);
             }
-            let written = keeper.chunk(slot, index, &bytes);
+            let written = keeper.write_chunk(slot, index, &bytes);
             ("written", written.map(|()| JobResult::Stored(slot, index)))
         }
         SnapshotJob::Done(id, chunks, keep) => {
-            let kept = keeper.done(id, chunks, &keep);
+            let kept = keeper.finish_snapshot(id, chunks, &keep);
             ("made durable", kept.map(|kept| JobResult::Kept(id, kept)))
         }
-        SnapshotJob::GiveUp => ("given up", keeper.give_up().map(|()| JobResult::Done)),
+        SnapshotJob::GiveUp => (
+            "given up",
+            keeper.abort_snapshot().map(|()| JobResult::Done),
+        ),
         SnapshotJob::Load(id, index) => {
-            return JobResult::Loaded(id, index, keeper.load(id, index));
+            return JobResult::Loaded(id, index, keeper.load_chunk(id, index));
         }
         SnapshotJob::Truncate(mut truncation) => {
             let done = keeper.truncate(&mut truncation);
             ("truncated", done.map(|()| JobResult::Truncated(truncation)))
         }
-        SnapshotJob::Tidy => ("truncated", keeper.tidy().map(|()| JobResult::Done)),
+        SnapshotJob::Tidy => (
+            "truncated",
+            keeper.remove_truncated().map(|()| JobResult::Done),
+        ),
         SnapshotJob::Retire(machine) => {
             drop(machine);
             return JobResult::Done;

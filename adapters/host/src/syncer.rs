@@ -29,7 +29,7 @@ pub enum SyncMode {
 
 impl SyncMode {
     /// Where the jobs run that are no syncs of the log.
-    pub(crate) const fn place_of_jobs(self) -> JobThread {
+    pub(crate) const fn job_thread(self) -> JobThread {
         match self {
             Self::Inline => JobThread::Inline,
             Self::Adaptive | Self::Thread => JobThread::Thread,
@@ -74,46 +74,47 @@ impl Syncer {
         assert!(self.is_idle(), "one group is synced at a time");
         self.through = through;
         self.measured.on_begun();
-        match (group.pace(), self.mode, self.recent.is_slow()) {
-            (Some(pace), ..) => self.thread.expect(async move {
+        match (group.simulated_delay(), self.mode, self.recent.is_slow()) {
+            (Some(pace), ..) => self.thread.begin_async(async move {
                 clock::sleep(pace).await;
-                timed(group)
+                sync_timed(group)
             }),
             (None, SyncMode::Inline, _) => {
-                self.note(timed(group)?);
+                self.record_duration(sync_timed(group)?);
                 return Ok(through);
             }
             (None, SyncMode::Adaptive, false) => {
-                self.thread.begin(JobThread::Covered, || timed(group))?;
+                self.thread
+                    .begin(JobThread::Covered, || sync_timed(group))?;
             }
             (None, SyncMode::Thread, _) | (None, SyncMode::Adaptive, true) => {
-                self.thread.begin(JobThread::Thread, || timed(group))?;
+                self.thread.begin(JobThread::Thread, || sync_timed(group))?;
             }
         }
         Ok(None)
     }
 
     /// Waits until [`Syncer::take_done`] has a result. Never returns if no sync is under way.
-    pub(crate) async fn ended(&mut self) {
-        self.thread.ended().await;
+    pub(crate) async fn wait_done(&mut self) {
+        self.thread.wait_done().await;
     }
 
     /// The result of a finished sync: the last record of its group.
     pub(crate) fn take_done(&mut self) -> Option<io::Result<Option<RecordNo>>> {
         let done = self.thread.take_done()?;
         Some(done.map(|took| {
-            self.note(took);
+            self.record_duration(took);
             self.through
         }))
     }
 
-    fn note(&mut self, took: Duration) {
-        self.recent.note(took);
+    fn record_duration(&mut self, took: Duration) {
+        self.recent.record_sync(took);
         self.measured.observe(took);
     }
 }
 
-fn timed(group: impl SealedGroup) -> io::Result<Duration> {
+fn sync_timed(group: impl SealedGroup) -> io::Result<Duration> {
     let begin = clock::now();
     group.sync()?;
     Ok(clock::now().since(begin))
@@ -135,12 +136,12 @@ mod tests {
             let (end, gate) = channel();
             let group: DiskJob<()> = Box::new(move || gate.recv().map_err(io::Error::other));
             syncer.begin(group, None).expect("a thread starts");
-            let shown = syncs.shown(clock::now().plus(hour));
+            let shown = syncs.gauge_value(clock::now().plus(hour));
             end.send(()).expect("the sync waits");
             assert!(shown >= hour);
-            syncer.ended().await;
+            syncer.wait_done().await;
             assert!(matches!(syncer.take_done(), Some(Ok(None))));
-            assert!(syncs.shown(clock::now().plus(hour)) < hour);
+            assert!(syncs.gauge_value(clock::now().plus(hour)) < hour);
         });
     }
 }

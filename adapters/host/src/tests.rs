@@ -206,7 +206,7 @@ impl Log for Disk {
         })
     }
 
-    fn promise(&mut self, _: Ballot, _: Option<Membership>) -> DiskJob<()> {
+    fn store_promise(&mut self, _: Ballot, _: Option<Membership>) -> DiskJob<()> {
         self.events.add("promise");
         Box::new(|| Ok(()))
     }
@@ -365,7 +365,7 @@ fn peer_messages_leave_before_the_sync_and_answers_after_it() {
     test(async {
         let rig = start(SyncMode::Inline, false);
         let conn = caller(&rig).await;
-        conn.request(7, request()).expect("there is room");
+        conn.try_submit(7, request()).expect("there is room");
         rig.events.wait_for("to caller", 1).await;
         let events = rig.events.all();
         let wanted = [
@@ -401,7 +401,7 @@ fn the_clock_is_read_after_the_input_was_received() {
         let conn = caller(&rig).await;
         for number in 1..=3 {
             let before = clock::now();
-            conn.request(number, request()).expect("there is room");
+            conn.try_submit(number, request()).expect("there is room");
             rig.events.wait_for(&format!("reply {number}"), 1).await;
             let asked_at = *rig.asked_at.lock().expect("no test panics in it");
             assert!(asked_at >= before, "{asked_at:?}, asked for at {before:?}");
@@ -417,10 +417,13 @@ fn a_peer_is_heard_between_two_pieces_of_the_log() {
     test(async {
         let rig = start(SyncMode::Inline, false);
         let conn = caller(&rig).await;
-        conn.request(LOADING, request()).expect("there is room");
+        conn.try_submit(LOADING, request()).expect("there is room");
         rig.events.wait_for("loads", 1).await;
         let word = Message::CatchUp { from: Slot::new(1) };
-        let said = rig.sender.said(NodeId::new(2), Boot::new(1), word).await;
+        let said = rig
+            .sender
+            .send_peer_message(NodeId::new(2), Boot::new(1), word)
+            .await;
         said.expect("the host runs");
         rig.events.wait_for("loaded", 1).await;
         assert_eq!(rig.events.count("heard"), 1, "it was deaf until it had all");
@@ -432,10 +435,10 @@ fn what_comes_while_a_sync_is_on_its_way_shares_the_next_one() {
     test(async {
         let rig = start(SyncMode::Thread, true);
         let conn = caller(&rig).await;
-        conn.request(0, request()).expect("there is room");
+        conn.try_submit(0, request()).expect("there is room");
         rig.events.wait_for("append 1", 1).await;
         for number in 1..=20 {
-            conn.request(number, request()).expect("there is room");
+            conn.try_submit(number, request()).expect("there is room");
             // Each in its own round.
             let appended = format!("append {}", number + 1);
             rig.events.wait_for(&appended, 1).await;
@@ -458,7 +461,7 @@ fn what_does_not_fit_a_group_waits_for_the_next_one() {
             let rig = start(mode, false);
             let conn = caller(&rig).await;
             for number in 0..50 {
-                conn.request(number, request()).expect("there is room");
+                conn.try_submit(number, request()).expect("there is room");
             }
             rig.events.wait_for("reply 49", 1).await;
             let durable = |event: &&String| event.starts_with("durable");
@@ -480,13 +483,13 @@ fn the_node_hears_of_the_room_before_it_is_asked() {
         let rig = start(SyncMode::Inline, false);
         let conn = caller(&rig).await;
         rig.has_room.store(false, Ordering::Relaxed);
-        conn.request(1, request()).expect("there is room");
+        conn.try_submit(1, request()).expect("there is room");
         rig.events.wait_for("reply 1", 1).await;
         let events = rig.events.all();
         let place = |what: &str| events.iter().position(|event| event == what);
         assert!(place("space Low") < place("append 1"), "{events:?}");
         rig.has_room.store(true, Ordering::Relaxed);
-        conn.request(2, request()).expect("there is room");
+        conn.try_submit(2, request()).expect("there is room");
         rig.events.wait_for("reply 2", 1).await;
         assert_eq!(rig.events.count("space Low"), 1, "once");
         assert_eq!(rig.events.count("space Enough"), 1);
@@ -499,18 +502,18 @@ fn a_record_without_room_waits_for_room() {
     test(async {
         let rig = start(SyncMode::Inline, false);
         let conn = caller(&rig).await;
-        conn.request(1, request()).expect("there is room");
+        conn.try_submit(1, request()).expect("there is room");
         rig.events.wait_for("reply 1", 1).await;
         rig.is_full.store(true, Ordering::Relaxed);
-        conn.request(2, request()).expect("there is room");
+        conn.try_submit(2, request()).expect("there is room");
         rig.events.wait_for("space Full", 1).await;
-        conn.request(3, request()).expect("there is room");
+        conn.try_submit(3, request()).expect("there is room");
         rig.events.wait_for("send", 3).await;
         assert_eq!(rig.events.count("append 2"), 0);
         assert_eq!(rig.events.count("reply 2"), 0);
         rig.is_full.store(false, Ordering::Relaxed);
         // Any input wakes the loop. A real server gets messages of its peers all the time.
-        let told = rig.sender.link(NodeId::new(2), true).await;
+        let told = rig.sender.report_link_state(NodeId::new(2), true).await;
         told.expect("the host runs");
         rig.events.wait_for("reply 3", 1).await;
         rig.events.wait_for("space Enough", 1).await;
@@ -525,7 +528,7 @@ fn the_last_group_gets_a_trailing_seal() {
     test(async {
         let rig = start(SyncMode::Inline, false);
         let conn = caller(&rig).await;
-        conn.request(1, request()).expect("there is room");
+        conn.try_submit(1, request()).expect("there is room");
         rig.events.wait_for("seal", 2).await;
         rig.events.wait_for("sync", 2).await;
         let events = rig.events.all();
@@ -544,11 +547,11 @@ fn the_node_hears_of_each_request_whose_caller_went_away() {
         let rig = start(SyncMode::Thread, true);
         let (one, other) = (caller(&rig).await, caller(&rig).await);
         for number in [10, 11, 12] {
-            one.request(number, request()).expect("there is room");
+            one.try_submit(number, request()).expect("there is room");
         }
-        other.request(20, request()).expect("there is room");
-        one.gone(11, false).await;
-        one.gone(99, false).await;
+        other.try_submit(20, request()).expect("there is room");
+        one.abandon_request(11, false).await;
+        one.abandon_request(99, false).await;
         one.close().await;
         rig.events.wait_for("gone 12", 1).await;
         for number in ["gone 10", "gone 11", "gone 12"] {
@@ -571,7 +574,7 @@ fn a_full_inbox_is_an_answer() {
         let conn = caller(&rig).await;
         // The host does not run in this loop, which never waits.
         let mut taken = 0;
-        while conn.request(taken, request()).is_ok() {
+        while conn.try_submit(taken, request()).is_ok() {
             taken += 1;
             assert!(taken < 100_000, "the queue has no end");
         }
@@ -579,7 +582,7 @@ fn a_full_inbox_is_an_answer() {
             .wait_for(&format!("reply {}", taken - 1), 1)
             .await;
         assert!(taken > 1000);
-        let again = conn.request(taken, request());
+        let again = conn.try_submit(taken, request());
         again.expect("there is room again");
         // All replies of a round are one write.
         let writes = u64::try_from(rig.events.count("to caller")).expect("it is small");

@@ -20,7 +20,7 @@ use tenure_rt::spawn;
 /// The maximum size of an answer. The largest one is the whole configuration, as JSON.
 const ANSWER_BYTES_MAX: usize = 4 << 20;
 /// How long one of several addresses may take to connect.
-const CONNECT_PATIENCE: Duration = Duration::from_secs(1);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// An HTTP request.
 #[derive(Clone, Copy, Debug)]
@@ -39,7 +39,7 @@ pub struct HttpRequest<'a> {
     pub traceparent: Option<&'a str>,
     /// The API key of the user.
     pub api_key: Option<&'a str>,
-    /// The log index for `Sent-After`, which [`ask_at`] sets.
+    /// The log index for `Sent-After`, which [`send_to_host`] sets.
     pub sent_after: Option<u64>,
 }
 
@@ -59,14 +59,19 @@ impl HttpRequest<'_> {
         }
     }
 
-    fn with_form(&self, host: &str) -> io::Result<Request<Full<Bytes>>> {
+    fn to_form_request(&self, host: &str) -> io::Result<Request<Full<Bytes>>> {
         let pairs = self.form.iter();
-        let pairs = pairs.map(|(name, value)| format!("{name}={}", escaped(value)));
+        let pairs = pairs.map(|(name, value)| format!("{name}={}", percent_encode(value)));
         let body = pairs.collect::<Vec<_>>().join("&");
-        self.with_body(host, "application/x-www-form-urlencoded", body)
+        self.to_body_request(host, "application/x-www-form-urlencoded", body)
     }
 
-    fn with_body(&self, host: &str, kind: &str, body: String) -> io::Result<Request<Full<Bytes>>> {
+    fn to_body_request(
+        &self,
+        host: &str,
+        kind: &str,
+        body: String,
+    ) -> io::Result<Request<Full<Bytes>>> {
         let is_trace = |said: &&str| TraceId::of_traceparent(said).is_some();
         let optional = [
             ("if-match", self.expect.map(|it| format!("\"{it}\""))),
@@ -98,7 +103,7 @@ impl HttpRequest<'_> {
 }
 
 /// Escapes text for a form or an address: everything but letters, digits and `.`, `_`, `-`.
-pub fn escaped(text: &str) -> String {
+pub fn percent_encode(text: &str) -> String {
     const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'.').remove(b'_').remove(b'-');
     utf8_percent_encode(text, ESCAPED).to_string()
 }
@@ -108,7 +113,7 @@ pub fn escaped(text: &str) -> String {
 #[error("{0}")]
 struct AnswerLost(io::Error);
 
-/// Whether the server may have executed the request for which [`ask_at`] returned this error.
+/// Whether the server may have executed the request for which [`send_to_host`] returned this error.
 pub fn is_answer_lost(error: &io::Error) -> bool {
     error
         .get_ref()
@@ -124,7 +129,7 @@ pub fn is_answer_lost(error: &io::Error) -> bool {
 /// # Errors
 ///
 /// No server answers, or the answer is not HTTP with JSON.
-pub async fn ask_at(
+pub async fn send_to_host(
     dialer: &Dialer,
     name: &str,
     ask: &HttpRequest<'_>,
@@ -135,7 +140,7 @@ pub async fn ask_at(
         ..*ask
     };
     loop {
-        let answer = ask_on(connect(dialer, &addresses).await?, name, &ask).await;
+        let answer = send_on_stream(connect(dialer, &addresses).await?, name, &ask).await;
         let (status, document) =
             answer.map_err(|error| io::Error::new(error.kind(), AnswerLost(error)))?;
         match document["sent_after"].as_u64() {
@@ -145,39 +150,39 @@ pub async fn ask_at(
     }
 }
 
-/// Like [`ask_at`], at one address of the name `host`.
+/// Like [`send_to_host`], at one address of the name `host`.
 ///
 /// # Errors
 ///
 /// No server answers, or the answer is not HTTP with JSON.
-pub async fn ask_there(
+pub async fn send_to_address(
     dialer: &Dialer,
     (address, host): (SocketAddr, &str),
     ask: &HttpRequest<'_>,
 ) -> io::Result<(u16, Value)> {
-    ask_on(dialer.connect(address).await?, host, ask).await
+    send_on_stream(dialer.connect(address).await?, host, ask).await
 }
 
 /// Connects to the first address that can be reached. A name may also have addresses that are gone,
 /// or to which this machine has no route.
 async fn connect(dialer: &Dialer, addresses: &[SocketAddr]) -> io::Result<Stream> {
     let count = u32::try_from(addresses.len()).unwrap_or(u32::MAX);
-    dialer.dial_any(addresses, CONNECT_PATIENCE * count).await
+    dialer.dial_any(addresses, CONNECT_TIMEOUT * count).await
 }
 
-/// Like [`ask_at`], for answers that are not JSON.
+/// Like [`send_to_host`], for answers that are not JSON.
 ///
 /// # Errors
 ///
 /// No server answers, or the answer is not HTTP.
-pub async fn text_at(
+pub async fn fetch_text(
     dialer: &Dialer,
     name: &str,
     ask: &HttpRequest<'_>,
 ) -> io::Result<(u16, String)> {
     let stream = connect(dialer, &resolve_all(name).await?).await?;
-    let mut answer = Download::on(stream, ask.with_form(name)?).await?;
-    let body = answer.rest().await?;
+    let mut answer = Download::start_on_stream(stream, ask.to_form_request(name)?).await?;
+    let body = answer.read_to_end().await?;
     Ok((answer.status(), String::from_utf8_lossy(&body).into_owned()))
 }
 
@@ -185,26 +190,26 @@ pub async fn text_at(
 pub struct Download(Response<Incoming>);
 
 impl Download {
-    /// Sends a request like [`ask_at`], and reads the head of the answer.
+    /// Sends a request like [`send_to_host`], and reads the head of the answer.
     ///
     /// # Errors
     ///
     /// No server answers, or the answer is not HTTP.
-    pub async fn begin(dialer: &Dialer, name: &str, ask: &HttpRequest<'_>) -> io::Result<Self> {
+    pub async fn start(dialer: &Dialer, name: &str, ask: &HttpRequest<'_>) -> io::Result<Self> {
         let stream = connect(dialer, &resolve_all(name).await?).await?;
-        Self::on(stream, ask.with_form(name)?).await
+        Self::start_on_stream(stream, ask.to_form_request(name)?).await
     }
 
-    async fn on(stream: Stream, request: Request<Full<Bytes>>) -> io::Result<Self> {
+    async fn start_on_stream(stream: Stream, request: Request<Full<Bytes>>) -> io::Result<Self> {
         let mut builder = http1::Builder::new();
         let handshake = builder
             .title_case_headers(true)
             .handshake(TokioIo::new(stream));
-        let (mut sender, connection) = handshake.await.map_err(broken)?;
+        let (mut sender, connection) = handshake.await.map_err(to_io_error)?;
         let answer = sender.send_request(request);
         // The task ends when the answer is read or dropped. The answer reports its errors.
         drop(spawn(async move { drop(connection.await) }));
-        answer.await.map(Self).map_err(broken)
+        answer.await.map(Self).map_err(to_io_error)
     }
 
     /// The status of the answer.
@@ -222,7 +227,7 @@ impl Download {
     /// # Errors
     ///
     /// The connection ended before the body.
-    pub async fn piece(&mut self) -> io::Result<Option<Bytes>> {
+    pub async fn next_chunk(&mut self) -> io::Result<Option<Bytes>> {
         while let Some(frame) = self.0.body_mut().frame().await {
             let frame = frame.map_err(|_| io::Error::other("the answer is cut off"))?;
             if let Ok(piece) = frame.into_data() {
@@ -232,9 +237,9 @@ impl Download {
         Ok(None)
     }
 
-    async fn rest(&mut self) -> io::Result<Vec<u8>> {
+    async fn read_to_end(&mut self) -> io::Result<Vec<u8>> {
         let mut body = Vec::new();
-        while let Some(piece) = self.piece().await? {
+        while let Some(piece) = self.next_chunk().await? {
             body.extend_from_slice(&piece);
             if body.len() > ANSWER_BYTES_MAX {
                 return Err(io::Error::other("the answer is too long"));
@@ -248,13 +253,13 @@ impl Download {
     /// # Errors
     ///
     /// The body is cut off, too long, or not JSON.
-    pub async fn document(mut self) -> io::Result<Value> {
-        let body = self.rest().await?;
-        serde_json::from_slice(&body).map_err(|_| self.foreign(&body))
+    pub async fn read_json(mut self) -> io::Result<Value> {
+        let body = self.read_to_end().await?;
+        serde_json::from_slice(&body).map_err(|_| self.not_json_error(&body))
     }
 
     /// The error for an answer that is not JSON, such as a proxy's error page.
-    fn foreign(&self, body: &[u8]) -> io::Error {
+    fn not_json_error(&self, body: &[u8]) -> io::Error {
         let status = self.0.status();
         if status == StatusCode::BAD_REQUEST && body.starts_with(b"this port uses TLS") {
             return io::Error::other("this port uses TLS, and the request was sent without it");
@@ -269,7 +274,7 @@ impl Download {
 }
 
 /// The error of an exchange that ended before the head of an answer.
-fn broken(error: hyper::Error) -> io::Error {
+fn to_io_error(error: hyper::Error) -> io::Error {
     if error.is_incomplete_message() {
         return io::Error::other("the connection was closed without an answer");
     }
@@ -292,18 +297,22 @@ pub async fn post_json(
     ask: &HttpRequest<'_>,
     json: &str,
 ) -> io::Result<u16> {
-    let request = ask.with_body(host, "application/json", json.to_owned())?;
-    Ok(Download::on(stream, request).await?.status())
+    let request = ask.to_body_request(host, "application/json", json.to_owned())?;
+    Ok(Download::start_on_stream(stream, request).await?.status())
 }
 
-async fn ask_on(stream: Stream, host: &str, ask: &HttpRequest<'_>) -> io::Result<(u16, Value)> {
-    let answer = Download::on(stream, ask.with_form(host)?).await?;
-    Ok((answer.status(), answer.document().await?))
+async fn send_on_stream(
+    stream: Stream,
+    host: &str,
+    ask: &HttpRequest<'_>,
+) -> io::Result<(u16, Value)> {
+    let answer = Download::start_on_stream(stream, ask.to_form_request(host)?).await?;
+    Ok((answer.status(), answer.read_json().await?))
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{HttpRequest, ask_at, connect, escaped};
+    use super::{HttpRequest, connect, percent_encode, send_to_host};
     use bytes::BytesMut;
     use std::net::{Ipv4Addr, SocketAddr};
     use tenure_rt::net::{Dialer, Listener};
@@ -325,22 +334,22 @@ mod tests {
 
     #[test]
     fn what_is_no_letter_is_escaped() {
-        assert_eq!(escaped("au.perth-1_a"), "au.perth-1_a");
-        assert_eq!(escaped("a b&c=\u{e9}"), "a%20b%26c%3D%C3%A9");
+        assert_eq!(percent_encode("au.perth-1_a"), "au.perth-1_a");
+        assert_eq!(percent_encode("a b&c=\u{e9}"), "a%20b%26c%3D%C3%A9");
     }
 
     /// The status and document, or the error, if a server sends `answer`.
-    fn read(answer: &'static str) -> String {
+    fn read_mock_answer(answer: &'static str) -> String {
         let read = block_on(async {
             let any = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
             let server = Listener::bind(any).await.expect("a port is free");
             let at = server.local_addr().expect("it listens").to_string();
             drop(spawn(async move {
-                let mut stream = server.accept().await.0.greet().await.expect("no TLS");
+                let mut stream = server.accept().await.0.handshake().await.expect("no TLS");
                 drop(stream.read(&mut BytesMut::new()).await);
                 drop(stream.write_all(&mut BytesMut::from(answer)).await);
             }));
-            ask_at(&Dialer::PLAIN, &at, &HttpRequest::get("/")).await
+            send_to_host(&Dialer::PLAIN, &at, &HttpRequest::get("/")).await
         });
         match read.expect("there is a runtime") {
             Ok((status, document)) => format!("{status} {document}"),
@@ -370,7 +379,7 @@ mod tests {
             ("", "closed without an answer"),
         ];
         for (answer, expected) in cases {
-            let read = read(answer);
+            let read = read_mock_answer(answer);
             assert!(read.contains(expected), "{answer:?}: {read}");
         }
     }
@@ -387,7 +396,7 @@ mod tests {
             api_key: Some("tnr_a_b"),
             sent_after: Some(9),
         };
-        let request = ask.with_form("h:1").unwrap();
+        let request = ask.to_form_request("h:1").unwrap();
         let headers = request.headers();
         assert_eq!(headers["if-match"], "\"7\"");
         assert_eq!(headers["idempotency-key"], "k-1");

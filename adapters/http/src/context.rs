@@ -1,14 +1,14 @@
 //! What the handlers share: the state of this server, and the context of each request.
 
-use crate::client::escaped;
+use crate::client::percent_encode;
 use crate::metrics::HttpMetrics;
 use crate::request::authentication::ClientCertificate;
 use crate::request::credentials::on_behalf_of;
 use crate::request::cursor::Cursors;
-use crate::request::head::{RequestHead, RequestZone, single};
+use crate::request::head::{RequestHead, RequestZone, single_header_text};
 use crate::request::keys;
 use crate::request::params::Params;
-use crate::request::path::decoded;
+use crate::request::path::percent_decode;
 use crate::request::trace::TraceIdGenerator;
 use crate::response::explain;
 use crate::response::memory_limit::ResponseMemoryLimit;
@@ -113,7 +113,7 @@ impl Context {
     ) -> Result<Self, Problem> {
         let path = head.parts.uri.path();
         let lock = path.starts_with("/v1/locks/").then(|| &path[name.clone()]);
-        let key = lock.map(keys::of_path).transpose()?;
+        let key = lock.map(keys::parse_path_key).transpose()?;
         Ok(Self {
             arrived: Some(state.gateway.earliest_arrival()),
             state,
@@ -121,7 +121,7 @@ impl Context {
             key,
             cursors: Cursors::default(),
             is_itself: false,
-            explains: explain::take_flag(&mut head.parts),
+            explains: explain::take_explain_flag(&mut head.parts),
             claimant: None,
             follows: None,
             is_repeated: false,
@@ -134,7 +134,7 @@ impl Context {
     pub(crate) fn read_fields<P: Params>(&mut self, body: &[u8]) -> Result<Box<P>, Problem> {
         let fields = P::read(&self.head.parts, body, &mut self.warnings)?;
         if P::NAMES.contains(&"cursor") {
-            self.cursors = Cursors::of(self.zone_of_list(), &self.head.parts, body)?;
+            self.cursors = Cursors::from_request(self.cursor_zone(), &self.head.parts, body)?;
         }
         Ok(fields)
     }
@@ -147,14 +147,14 @@ impl Context {
     /// The zone in the cursors of a list. For users it is the zone's name, which does not show
     /// whether the zone exists. For other clients it is the number, which servers of the first
     /// release accept too.
-    fn zone_of_list(&self) -> String {
+    fn cursor_zone(&self) -> String {
         if self.principal() == Principal::Local {
             return self.zone().to_string();
         }
         let config = self.config();
         let known = config.shared().zones().get(&self.zone());
         let known = known.map(|zone| zone.name.as_str());
-        let name = self.elsewhere().or(known);
+        let name = self.unknown_zone_name().or(known);
         format!("named {}", name.unwrap_or_default())
     }
 
@@ -164,7 +164,7 @@ impl Context {
 
     /// The current configuration.
     pub(crate) fn config(&self) -> Arc<Config> {
-        self.state.config.now()
+        self.state.config.current()
     }
 
     pub(crate) fn headers(&self) -> &HeaderMap {
@@ -176,21 +176,20 @@ impl Context {
         &self.head.parts.uri.path()[self.name.clone()]
     }
 
-    /// The name in the address.
-    pub(crate) fn name(&self) -> Result<String, Problem> {
-        decoded(self.escaped_name())
+    pub(crate) fn path_name(&self) -> Result<String, Problem> {
+        percent_decode(self.escaped_name())
     }
 
     /// The first name in the address, and the second one if it has two.
-    pub(crate) fn names(&self) -> Result<(String, Option<String>), Problem> {
+    pub(crate) fn path_names(&self) -> Result<(String, Option<String>), Problem> {
         let mut parts = self.escaped_name().split('/');
-        let first = decoded(parts.next().unwrap_or_default())?;
-        Ok((first, parts.next_back().map(decoded).transpose()?))
+        let first = percent_decode(parts.next().unwrap_or_default())?;
+        Ok((first, parts.next_back().map(percent_decode).transpose()?))
     }
 
     /// The address of a lock in the zone of this request.
-    pub(crate) fn address_of(&self, key: &Key) -> String {
-        let (config, lock) = (self.config(), escaped(&key.to_string()));
+    pub(crate) fn lock_path(&self, key: &Key) -> String {
+        let (config, lock) = (self.config(), percent_encode(&key.to_string()));
         let is_named = self.head.zone.is_some();
         match config
             .shared()
@@ -198,13 +197,13 @@ impl Context {
             .get(&self.zone())
             .filter(|_| is_named)
         {
-            Some(zone) => format!("/v1/zones/{}/locks/{lock}", escaped(&zone.name)),
+            Some(zone) => format!("/v1/zones/{}/locks/{lock}", percent_encode(&zone.name)),
             None => format!("/v1/locks/{lock}"),
         }
     }
 
     /// The lock in the address.
-    pub(crate) fn key(&self) -> Key {
+    pub(crate) fn lock_key(&self) -> Key {
         let key = self.key.clone();
         key.expect("only operations on a lock ask for it")
     }
@@ -240,14 +239,14 @@ impl Context {
     }
 
     /// The name of the zone in the address, if that does not exist.
-    fn elsewhere(&self) -> Option<&str> {
+    fn unknown_zone_name(&self) -> Option<&str> {
         match &self.head.zone {
             Some(RequestZone::Unknown(name)) => Some(name),
             Some(RequestZone::Known(_)) | None => None,
         }
     }
 
-    pub(crate) const fn explains(&self) -> bool {
+    pub(crate) const fn is_dry_run(&self) -> bool {
         self.explains
     }
 
@@ -256,29 +255,28 @@ impl Context {
         self.head.source.user()
     }
 
-    /// The address of the client.
-    pub(crate) fn from(&self) -> Option<IpAddr> {
+    pub(crate) fn client_ip(&self) -> Option<IpAddr> {
         self.head.source.address()
     }
 
     /// The ID of the request in the logs.
-    pub(crate) fn trace(&self) -> TraceId {
+    pub(crate) fn trace_id(&self) -> TraceId {
         self.head.trace
     }
 
     /// The client's certificate. Answers that continue end when it is no longer valid.
     pub(crate) fn certificate(&self) -> ClientCertificate {
-        ClientCertificate::of(self.principal(), &self.head.source)
+        ClientCertificate::from_request(self.principal(), &self.head.source)
     }
 
     /// Counts the request as one that waits for a lock, until the result is dropped.
-    pub(crate) fn waits(&self) -> Option<CountGuard> {
-        self.head.source.waits()
+    pub(crate) fn count_as_waiting(&self) -> Option<CountGuard> {
+        self.head.source.count_as_waiting()
     }
 
     /// The context for a query of this server itself. The client needs no right for what the server
     /// learns by it.
-    pub(crate) fn itself(&self) -> Self {
+    pub(crate) fn for_internal_query(&self) -> Self {
         Self {
             is_itself: true,
             ..self.clone()
@@ -286,7 +284,7 @@ impl Context {
     }
 
     /// The context of a claim with this key and signature.
-    pub(crate) fn signed_by(self, claimant: Option<Box<Bound>>) -> Self {
+    pub(crate) fn with_claimant(self, claimant: Option<Box<Bound>>) -> Self {
         Self { claimant, ..self }
     }
 
@@ -297,12 +295,12 @@ impl Context {
     }
 
     /// The context of a renewal that follows the one with this number.
-    pub(crate) fn following(self, follows: Option<u32>) -> Self {
+    pub(crate) fn with_previous_renewal(self, follows: Option<u32>) -> Self {
         Self { follows, ..self }
     }
 
     /// The context for one attempt to answer the request.
-    pub(crate) fn attempt(&self, is_repeated: bool) -> Self {
+    pub(crate) fn for_attempt(&self, is_repeated: bool) -> Self {
         Self {
             is_repeated,
             ..self.clone()
@@ -315,31 +313,31 @@ impl Context {
 
     /// Refuses a client that may not see what all zones share. For requests that do not ask the
     /// node, nothing else would check this.
-    pub(crate) async fn sees_everything(&self) -> Result<(), Problem> {
+    pub(crate) async fn require_global_view(&self) -> Result<(), Problem> {
         if self.principal() != Principal::Local {
-            self.read(ClientRequest::Stale(Query::Config)).await?;
+            self.query_node(ClientRequest::Stale(Query::Config)).await?;
         }
         Ok(())
     }
 
     /// Requests a change, and returns the result in the log.
-    pub(crate) async fn decide(
+    pub(crate) async fn submit_change(
         &self,
         client: RetryIdentity,
         ask: ClientRequest,
     ) -> Result<(Answer, Slot), Problem> {
-        let mut call = self.call(client, ask)?;
-        let (answer, _, slot) = decided(&mut call).await?;
+        let mut call = self.start_call(client, ask)?;
+        let (answer, _, slot) = next_answer_with_token(&mut call).await?;
         Ok((answer, slot))
     }
 
     /// Sends a query.
-    pub(crate) async fn read(&self, ask: ClientRequest) -> Result<Reply, Problem> {
-        self.read_as(RetryIdentity::None, ask).await
+    pub(crate) async fn query_node(&self, ask: ClientRequest) -> Result<Reply, Problem> {
+        self.query_node_as(RetryIdentity::None, ask).await
     }
 
     /// Sends a query, or a request of `client` that is only to be explained.
-    pub(crate) async fn read_as(
+    pub(crate) async fn query_node_as(
         &self,
         client: RetryIdentity,
         ask: ClientRequest,
@@ -349,25 +347,25 @@ impl Context {
             && let Some(permit) = self.head.source.page_permit()
             && !permit.acquire().await
         {
-            return Err(Problem::failed(&Failure::Busy));
+            return Err(Problem::from_failure(&Failure::Busy));
         }
-        let mut call = self.call(client, ask)?;
-        match call.reply().await {
-            Ok(Reply::Failed(failure)) => Err(Problem::failed(&failure)),
+        let mut call = self.start_call(client, ask)?;
+        match call.next_reply().await {
+            Ok(Reply::Failed(failure)) => Err(Problem::from_failure(&failure)),
             Ok(reply) => Ok(reply),
             // A query changes nothing, so the client can safely ask another server.
-            Err(NoAnswer) => Err(Problem::failed(&Failure::NoQuorum)),
+            Err(NoAnswer) => Err(Problem::from_failure(&Failure::NoQuorum)),
         }
     }
 
     /// Sends a request to the node.
-    pub(crate) fn call(
+    pub(crate) fn start_call(
         &self,
         client: RetryIdentity,
         ask: ClientRequest,
     ) -> Result<Call<'_>, Problem> {
         let ask = match self.explains {
-            true => explain::instead_of(ask),
+            true => explain::to_dry_run(ask),
             false => ask,
         };
         let identity = self.identity();
@@ -376,15 +374,15 @@ impl Context {
             principal: identity.principal,
             on_behalf_of: identity.on_behalf_of,
             client,
-            trace: self.trace(),
-            from: self.from(),
+            trace: self.trace_id(),
+            from: self.client_ip(),
             claimant: self.claimant.clone(),
             timing: RequestTiming {
                 arrived: self.arrived,
-                sent_after: sent_after(self.headers())?,
+                sent_after: parse_sent_after(self.headers())?,
                 follows: self.follows,
             },
-            ask: match self.elsewhere() {
+            ask: match self.unknown_zone_name() {
                 Some(zone) => ClientRequest::Elsewhere {
                     zone: zone.into(),
                     ask: Box::new(ask),
@@ -393,16 +391,20 @@ impl Context {
             },
         };
         let call = self.state.gateway.call(request);
-        call.map_err(|_| Problem::failed(&Failure::Busy))
+        call.map_err(|_| Problem::from_failure(&Failure::Busy))
     }
 }
 
 /// The log index in the header `Sent-After`, if it is there.
-fn sent_after(headers: &HeaderMap) -> Result<Option<Slot>, Problem> {
+fn parse_sent_after(headers: &HeaderMap) -> Result<Option<Slot>, Problem> {
     const NAME: &str = "Sent-After";
     let invalid = || Problem::bad_value(NAME, "expected the `Lock-Index` of an answer, or 0");
-    let index = |text| values::number(text).map(Slot::new).ok_or_else(invalid);
-    single(headers, NAME)?.map(index).transpose()
+    let index = |text| {
+        values::parse_integer(text)
+            .map(Slot::new)
+            .ok_or_else(invalid)
+    };
+    single_header_text(headers, NAME)?.map(index).transpose()
 }
 
 /// What the holder of a grant gets with it: the token, and the item if it holds a channel.
@@ -411,8 +413,10 @@ pub(crate) type AnswerWithToken = (Answer, Option<HolderPayload>, Slot);
 type AnswerWithSecret = (Answer, Option<Token>, Option<Box<ItemView>>, Slot);
 
 /// The next answer of the log, with the token if it is a grant.
-pub(crate) async fn decided(call: &mut Call<'_>) -> Result<AnswerWithToken, Problem> {
-    let (answer, token, item, slot) = heard(call).await?;
+pub(crate) async fn next_answer_with_token(
+    call: &mut Call<'_>,
+) -> Result<AnswerWithToken, Problem> {
+    let (answer, token, item, slot) = next_answer_with_secret(call).await?;
     let text = match (&answer, token) {
         (Answer::Granted(grant), Some(token)) => Some(TokenText {
             fence: grant.fence,
@@ -425,8 +429,10 @@ pub(crate) async fn decided(call: &mut Call<'_>) -> Result<AnswerWithToken, Prob
 }
 
 /// The next answer of the log, with the secret and the item that belong to it.
-pub(crate) async fn heard(call: &mut Call<'_>) -> Result<AnswerWithSecret, Problem> {
-    match call.reply().await {
+pub(crate) async fn next_answer_with_secret(
+    call: &mut Call<'_>,
+) -> Result<AnswerWithSecret, Problem> {
+    match call.next_reply().await {
         Ok(Reply::Decided {
             answer,
             token,
@@ -434,47 +440,47 @@ pub(crate) async fn heard(call: &mut Call<'_>) -> Result<AnswerWithSecret, Probl
             slot,
             unheard: _,
         }) => Ok((answer, token, item, slot)),
-        Ok(reply) => Err(unexpected(reply)),
+        Ok(reply) => Err(reply_to_problem(reply)),
         // The request was sent to the node before that stopped.
-        Err(NoAnswer) => Err(Problem::failed(&Failure::Unknown)),
+        Err(NoAnswer) => Err(Problem::from_failure(&Failure::Unknown)),
     }
 }
 
-/// Turns the result of [`Context::decide`] into the response: the document `$body` if the answer is
+/// Turns the result of [`Context::submit_change`] into the response: the document `$body` if the answer is
 /// the expected one, and otherwise the error.
 macro_rules! respond {
     ($decided:expr, $expected:pat => $body:expr) => {
         match $decided {
-            ($expected, slot) => Ok($crate::response::document::ok(slot, &$body)),
-            (answer, slot) => Err($crate::context::refused(answer, slot)),
+            ($expected, slot) => Ok($crate::response::document::ok_at_slot(slot, &$body)),
+            (answer, slot) => Err($crate::context::answer_to_problem(answer, slot)),
         }
     };
 }
 pub(crate) use respond;
 
 /// The error for an answer that is not the expected success.
-pub(crate) fn refused(answer: Answer, slot: Slot) -> Problem {
+pub(crate) fn answer_to_problem(answer: Answer, slot: Slot) -> Problem {
     match answer {
-        Answer::Refused(refusal) => Problem::refused(refusal, None, slot),
+        Answer::Refused(refusal) => Problem::from_refusal(refusal, None, slot),
         // Another request cancelled the ticket for which a client with a key waited.
-        Answer::Cancelled { .. } => Problem::refused(Refusal::Cancelled, None, slot),
+        Answer::Cancelled { .. } => Problem::from_refusal(Refusal::Cancelled, None, slot),
         answer => {
             tracing::error!(?answer, "the node's answer does not match the request");
-            Problem::failed(&Failure::Unknown)
+            Problem::from_failure(&Failure::Unknown)
         }
     }
 }
 
 /// The error for a reply that is not the expected one.
-pub(crate) fn unexpected(reply: Reply) -> Problem {
+pub(crate) fn reply_to_problem(reply: Reply) -> Problem {
     match reply {
-        Reply::Failed(failure) => Problem::failed(&failure),
+        Reply::Failed(failure) => Problem::from_failure(&failure),
         Reply::DryRun { outcome, slot, .. } => {
-            Problem::Explained(Box::new(explain::dry_run(outcome, &[], slot)))
+            Problem::Explained(Box::new(explain::dry_run_response(outcome, &[], slot)))
         }
         reply => {
             tracing::error!(?reply, "the node's answer does not match the request");
-            Problem::failed(&Failure::Unknown)
+            Problem::from_failure(&Failure::Unknown)
         }
     }
 }

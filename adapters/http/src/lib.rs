@@ -28,8 +28,8 @@ mod ui;
 pub use context::SnapshotPath;
 pub use handlers::health::readiness::OnReadiness;
 pub use request::authentication::ClusterTlsInfo;
-pub use serve::{HttpServerConfig, ServeError, check_address, serve, wait};
-pub use state::keyring::{Keyring, SharedKeyring, name_of};
+pub use serve::{HttpServerConfig, ServeError, check_address, serve, serve_not_ready};
+pub use state::keyring::{Keyring, SharedKeyring, token_key_ids};
 
 #[cfg(test)]
 mod tests;

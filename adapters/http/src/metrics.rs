@@ -6,7 +6,7 @@ use prometheus::{IntCounterVec, Opts, Registry};
 use std::time::Duration;
 use tenure_core::base::time::HostTime;
 use tenure_host::LogRateLimiter;
-use tenure_host::metrics::shown;
+use tenure_host::metrics::register;
 use tenure_rt::clock;
 
 /// The metrics of this server, including those of HTTP.
@@ -22,20 +22,19 @@ impl HttpMetrics {
     pub(crate) fn new(registry: Registry) -> Self {
         let responses = Opts::new("tenure_http_responses_total", "HTTP answers, by status.");
         Self {
-            responses: shown(&registry, IntCounterVec::new(responses, &["status"])),
+            responses: register(&registry, IntCounterVec::new(responses, &["status"])),
             registry,
             began: clock::now(),
             failures: LogRateLimiter::default(),
         }
     }
 
-    /// Counts a response.
-    pub(crate) fn count(&self, status: StatusCode) {
+    pub(crate) fn count_response(&self, status: StatusCode) {
         self.responses.with_label_values(&[status.as_str()]).inc();
     }
 
     /// How long this server has been running.
-    pub(crate) fn age(&self) -> Duration {
+    pub(crate) fn uptime(&self) -> Duration {
         clock::now().since(self.began)
     }
 }

@@ -6,7 +6,7 @@ use crate::handlers::health::readiness::{self, OnReadiness};
 use crate::metrics::HttpMetrics;
 use crate::request::trace::TraceIdGenerator;
 use crate::response::memory_limit::ResponseMemoryLimit;
-use crate::serve::connection::{IDLE_TIMEOUT, connection, protocols};
+use crate::serve::connection::{IDLE_TIMEOUT, connection_builder, serve_connection};
 use crate::state::event_cache::EventPageCache;
 use crate::state::gateway::Gateway;
 use crate::state::keyring::SharedKeyring;
@@ -41,7 +41,7 @@ pub(crate) mod connection;
 /// ready, or when it has the maximum number of normal connections.
 const BRIEF_CONNECTIONS_MAX: usize = 64;
 /// How long such a connection may take.
-const BRIEF_PATIENCE: Duration = Duration::from_secs(5);
+const BRIEF_TIMEOUT: Duration = Duration::from_secs(5);
 /// The time for the last answers to leave when the server stops. They no longer wait for a disk.
 const LINGER_PAUSE: Duration = Duration::from_millis(50);
 
@@ -114,11 +114,11 @@ pub struct HttpServerConfig {
 /// The address is not loopback, or the server is stopping already.
 pub async fn serve(listener: Listener, served: HttpServerConfig) -> Result<(), ServeError> {
     let (sender, places) = (served.sender, served.places);
-    if !listener.speaks_tls() {
+    if !listener.has_tls() {
         check_address(listener.local_addr()?)?;
     }
     let (gateway, mut node_ends) = Gateway::open(&sender).await?;
-    let refused = sender.refused().clone();
+    let refused = sender.refused_connections().clone();
     // Otherwise the listener would keep the host's inbox open.
     drop(sender);
     let max = places.max();
@@ -142,11 +142,14 @@ pub async fn serve(listener: Listener, served: HttpServerConfig) -> Result<(), S
         places_max: max,
     });
     if let Some(report) = served.on_readiness {
-        drop(spawn(readiness::follow(Arc::clone(&state), report)));
+        drop(spawn(readiness::monitor_readiness(
+            Arc::clone(&state),
+            report,
+        )));
     }
     let (full, for_the_rest) = (
         Router::Full(Arc::clone(&state)),
-        ConnectionLimit::of_one(BRIEF_CONNECTIONS_MAX),
+        ConnectionLimit::for_one_protocol(BRIEF_CONNECTIONS_MAX),
     );
     let router = Router::Ready(state);
     loop {
@@ -154,15 +157,15 @@ pub async fn serve(listener: Listener, served: HttpServerConfig) -> Result<(), S
             _ = &mut node_ends => break,
             accepted = listener.accept() => accepted,
         };
-        let Some(place) = places.take() else {
+        let Some(place) = places.try_acquire() else {
             refused.count(ConnectionRefusal::HttpFull);
             tracing::warn!(%from, "the limit of {max} HTTP clients is reached: refusing a new connection");
-            answer_once((incoming, from), &full, for_the_rest.take());
+            answer_once((incoming, from), &full, for_the_rest.try_acquire());
             continue;
         };
         let (router, refused) = (router.clone(), refused.clone());
         drop(spawn(async move {
-            if !greeted(incoming, from, router).await {
+            if !handshake_and_serve(incoming, from, router).await {
                 refused.count(ConnectionRefusal::HttpGarbage);
             }
             drop(place);
@@ -173,14 +176,14 @@ pub async fn serve(listener: Listener, served: HttpServerConfig) -> Result<(), S
 }
 
 /// Serves one connection. Returns false if the client did not speak HTTP.
-async fn greeted(incoming: Incoming, from: SocketAddr, router: Router) -> bool {
-    match incoming.greet_unless(PLAIN_PROBE).await {
+async fn handshake_and_serve(incoming: Incoming, from: SocketAddr, router: Router) -> bool {
+    match incoming.handshake_unless_prefix(PLAIN_PROBE).await {
         Ok(HandshakeOutcome::Client(stream)) => {
-            connection(stream, from, router, IDLE_TIMEOUT).await
+            serve_connection(stream, from, router, IDLE_TIMEOUT).await
         }
         Ok(HandshakeOutcome::Exempt(stream)) => {
             let answered = Box::pin(answer_probe(stream, router));
-            clock::timeout(BRIEF_PATIENCE, answered)
+            clock::timeout(BRIEF_TIMEOUT, answered)
                 .await
                 .is_some_and(|done| done.is_ok())
         }
@@ -194,10 +197,10 @@ async fn greeted(incoming: Incoming, from: SocketAddr, router: Router) -> bool {
 /// Answers a [`PLAIN_PROBE`] with the status alone, and closes the connection, so that no other
 /// request is served without TLS.
 async fn answer_probe(stream: Stream, router: Router) -> io::Result<()> {
-    let caller = stream.caller().clone();
+    let caller = stream.peer_identity().clone();
     let service = service_fn(move |mut request: Request<IncomingBody>| {
         request.headers_mut().remove(AUTHORIZATION);
-        let source = Source::of(caller.clone(), None);
+        let source = Source::new(caller.clone(), None);
         let answer = router.clone().serve(request.map(Body::new), source);
         async {
             let status = answer.await.status();
@@ -206,7 +209,7 @@ async fn answer_probe(stream: Stream, router: Router) -> io::Result<()> {
             Ok::<_, Infallible>(bare)
         }
     });
-    let mut bound = protocols().http1_only();
+    let mut bound = connection_builder().http1_only();
     bound.http1().keep_alive(false);
     let served = bound.serve_connection(TokioIo::new(stream), service).await;
     served.map_err(io::Error::other)
@@ -215,16 +218,19 @@ async fn answer_probe(stream: Stream, router: Router) -> io::Result<()> {
 /// Tells all clients what this server `waits` for before it is ready, and runs forever. While that
 /// text is empty, it does not answer. `/healthz` succeeds in any case. Each connection ends after
 /// one answer, because a server that is ready answers differently.
-pub async fn wait(listener: &Listener, mut waits: watch::Receiver<String>) -> Infallible {
+pub async fn serve_not_ready(
+    listener: &Listener,
+    mut waits: watch::Receiver<String>,
+) -> Infallible {
     let begun = async { waits.wait_for(|why| !why.is_empty()).await.is_ok() };
     if !begun.await {
         std::future::pending::<()>().await;
     }
     let router = Router::Waiting(waits);
-    let places = ConnectionLimit::of_one(BRIEF_CONNECTIONS_MAX);
+    let places = ConnectionLimit::for_one_protocol(BRIEF_CONNECTIONS_MAX);
     loop {
         let connected = listener.accept().await;
-        answer_once(connected, &router, places.take());
+        answer_once(connected, &router, places.try_acquire());
     }
 }
 
@@ -241,22 +247,26 @@ fn answer_once(
     let router = router.clone();
     drop(spawn(async move {
         let served = async {
-            let stream = match incoming.for_one_answer().greet_unless(PLAIN_PROBE).await? {
+            let stream = match incoming
+                .for_one_answer()
+                .handshake_unless_prefix(PLAIN_PROBE)
+                .await?
+            {
                 HandshakeOutcome::Client(stream) => stream,
                 HandshakeOutcome::Exempt(stream) => return answer_probe(stream, router).await,
             };
-            let caller = stream.caller().clone();
+            let caller = stream.peer_identity().clone();
             let service = service_fn(move |request: Request<IncomingBody>| {
-                let source = Source::of(caller.clone(), None);
+                let source = Source::new(caller.clone(), None);
                 let answer = router.clone().serve(request.map(Body::new), source);
                 async { Ok::<_, Infallible>(answer.await) }
             });
-            let mut bound = protocols().http1_only();
+            let mut bound = connection_builder().http1_only();
             bound.http1().keep_alive(false);
             let served = bound.serve_connection(TokioIo::new(stream), service).await;
             served.map_err(io::Error::other)
         };
-        if let Some(Err(error)) = clock::timeout(BRIEF_PATIENCE, served).await {
+        if let Some(Err(error)) = clock::timeout(BRIEF_TIMEOUT, served).await {
             tracing::debug!(%from, %error, "an HTTP connection ended");
         }
         drop(place);

@@ -6,7 +6,7 @@
 
 use crate::request::head::check_head;
 use crate::request::keys::to_hex;
-use crate::response::document::with_headers;
+use crate::response::document::response_with_headers;
 use crate::response::problem::{HandlerResult, Problem};
 use crate::transport::body::{Body, Response};
 use http::header::{
@@ -63,37 +63,37 @@ const FILES: &[Asset] = files![
 ];
 
 /// `GET /`: redirects people to the dashboard.
-pub(crate) fn home() -> Response {
-    let mut answer = with_headers([(LOCATION, "/ui")], Body::empty());
+pub(crate) fn redirect_to_dashboard() -> Response {
+    let mut answer = response_with_headers([(LOCATION, "/ui")], Body::empty());
     *answer.status_mut() = StatusCode::TEMPORARY_REDIRECT;
     answer
 }
 
 /// `GET /ui`: the page of the dashboard.
-pub(crate) fn page(head: &Parts) -> HandlerResult {
-    answer(&FILES[0], head)
+pub(crate) fn serve_page(head: &Parts) -> HandlerResult {
+    asset_response(&FILES[0], head)
 }
 
 /// `GET /ui/{file}`: a file of the dashboard.
-pub(crate) fn file(head: &Parts) -> HandlerResult {
+pub(crate) fn serve_file(head: &Parts) -> HandlerResult {
     let name = head.uri.path().strip_prefix("/ui/");
     match FILES.iter().find(|file| Some(file.name) == name) {
-        Some(file) => answer(file, head),
+        Some(file) => asset_response(file, head),
         None => Err(Problem::not_found("the dashboard has no such file")),
     }
 }
 
-fn answer(file: &Asset, head: &Parts) -> HandlerResult {
+fn asset_response(file: &Asset, head: &Parts) -> HandlerResult {
     check_head(head)?;
     let fixed = [
-        (CONTENT_TYPE, file.kind()),
+        (CONTENT_TYPE, file.content_type()),
         (CACHE_CONTROL, "no-cache"),
         (CONTENT_SECURITY_POLICY, POLICY),
         (REFERRER_POLICY, "no-referrer"),
         (X_CONTENT_TYPE_OPTIONS, "nosniff"),
     ];
-    let mut answer = with_headers(fixed, file.text);
-    let tag = file.tag();
+    let mut answer = response_with_headers(fixed, file.text);
+    let tag = file.etag();
     // Browsers check each file every time, so that they never mix the page of an older server with
     // the files of a newer one.
     if head.headers.get(IF_NONE_MATCH) == Some(&tag) {
@@ -105,7 +105,7 @@ fn answer(file: &Asset, head: &Parts) -> HandlerResult {
 }
 
 impl Asset {
-    fn kind(&self) -> &'static str {
+    fn content_type(&self) -> &'static str {
         match self.name.rsplit('.').next() {
             Some("html") => "text/html; charset=utf-8",
             Some("css") => "text/css; charset=utf-8",
@@ -117,7 +117,7 @@ impl Asset {
 
     /// A hash of the file. People open the page rarely, and a file has some tens of kilobytes, so
     /// the hash is not stored.
-    fn tag(&self) -> HeaderValue {
+    fn etag(&self) -> HeaderValue {
         let tag = format!("\"{}\"", to_hex(&Sha256::digest(self.text)[..8]));
         HeaderValue::from_str(&tag).expect("hex digits in quotes are a header")
     }

@@ -15,13 +15,16 @@ use tenure_core::base::time::HostTime;
 pub fn now() -> HostTime {
     use rustix::time::ClockId;
     static SLEPT: AtomicI64 = AtomicI64::new(i64::MIN);
-    let hardware = nanos(ClockId::MonotonicRaw);
-    let (boot, monotonic) = (nanos(ClockId::Boottime), nanos(ClockId::Monotonic));
-    count(hardware, boot, monotonic, &SLEPT)
+    let hardware = read_nanos(ClockId::MonotonicRaw);
+    let (boot, monotonic) = (
+        read_nanos(ClockId::Boottime),
+        read_nanos(ClockId::Monotonic),
+    );
+    add_suspended_time(hardware, boot, monotonic, &SLEPT)
 }
 
 #[cfg(not(madsim))]
-fn nanos(clock: rustix::time::ClockId) -> i64 {
+fn read_nanos(clock: rustix::time::ClockId) -> i64 {
     let spec = rustix::time::clock_gettime(clock);
     spec.tv_sec * 1_000_000_000 + spec.tv_nsec
 }
@@ -32,7 +35,7 @@ fn nanos(clock: rustix::time::ClockId) -> i64 {
 /// too short a suspended time, and never too long a one. Therefore the longest one found is
 /// correct.
 #[cfg(not(madsim))]
-fn count(hardware: i64, boot: i64, monotonic: i64, slept: &AtomicI64) -> HostTime {
+fn add_suspended_time(hardware: i64, boot: i64, monotonic: i64, slept: &AtomicI64) -> HostTime {
     let found = boot - monotonic;
     let slept = slept.fetch_max(found, Ordering::Relaxed).max(found);
     HostTime::from_nanos(u64::try_from(hardware + slept).unwrap_or(0))
@@ -94,7 +97,7 @@ pub struct Alarm {
 impl Alarm {
     /// Waits until [`now`] is at least `when`, or a shorter time. The caller must check what is
     /// due, and wait again. The future may be dropped at any time.
-    pub async fn ring(&mut self, when: HostTime) {
+    pub async fn wait_until(&mut self, when: HostTime) {
         let set = self.set.take().filter(|(at, _)| *at <= when);
         let set = set.unwrap_or_else(|| (when, Box::pin(sleep_until(when)) as Sleep));
         self.set.insert(set).1.as_mut().await;

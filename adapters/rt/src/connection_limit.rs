@@ -17,12 +17,12 @@ pub type ConnectionPermit = OwnedSemaphorePermit;
 
 impl ConnectionLimit {
     /// Reserves all places for one protocol.
-    pub fn of_one(count: usize) -> Self {
+    pub fn for_one_protocol(count: usize) -> Self {
         Self::new(count, &Arc::new(Semaphore::new(0)))
     }
 
     /// Divides the places: each of two protocols gets a quarter, and both share half.
-    pub fn of_two(count: usize) -> [Self; 2] {
+    pub fn for_two_protocols(count: usize) -> [Self; 2] {
         let each = count.div_ceil(4);
         let common = Arc::new(Semaphore::new(count.saturating_sub(2 * each)));
         [Self::new(each, &common), Self::new(each, &common)]
@@ -37,7 +37,7 @@ impl ConnectionLimit {
     }
 
     /// Takes a place, if one is free.
-    pub fn take(&self) -> Option<ConnectionPermit> {
+    pub fn try_acquire(&self) -> Option<ConnectionPermit> {
         let mut kinds = [&self.own, &self.common].into_iter();
         kinds.find_map(|kind| Arc::clone(kind).try_acquire_owned().ok())
     }

@@ -22,7 +22,7 @@ struct DuplexState {
     limits: OutputLimits,
     /// Wakes the reading task when it must also write, or end.
     task: Waker,
-    /// Whether [`WriteEnd::drained`] returns once the output is empty.
+    /// Whether [`WriteEnd::wait_drained`] returns once the output is empty.
     was_congested: bool,
     /// Why the connection is broken, if it is.
     broken: Option<io::ErrorKind>,
@@ -62,7 +62,7 @@ pub fn split(stream: Stream, limits: OutputLimits) -> (WriteEnd, ReadEnd) {
 impl WriteEnd {
     /// Lets `write` add bytes to the output. Returns false, without a call to `write`, if the
     /// connection is broken or its output is full.
-    pub fn say(&self, write: impl FnOnce(&mut BytesMut)) -> bool {
+    pub fn try_write(&self, write: impl FnOnce(&mut BytesMut)) -> bool {
         let mut shared = lock(&self.0);
         if shared.broken.is_some() || shared.output.len() > shared.limits.output_bytes_max {
             return false;
@@ -87,7 +87,7 @@ impl WriteEnd {
         }
     }
 
-    /// Whether more than `bytes` wait for the kernel. If so, [`Self::drained`] will return.
+    /// Whether more than `bytes` wait for the kernel. If so, [`Self::wait_drained`] will return.
     pub fn is_congested(&self, bytes: usize) -> bool {
         let mut shared = lock(&self.0);
         let is_congested = shared.output.len() > bytes;
@@ -97,7 +97,7 @@ impl WriteEnd {
 
     /// Returns when the kernel has accepted all output after a congestion. The reading task must
     /// await it together with [`ReadEnd::read`], which writes. The future may be dropped at any time.
-    pub async fn drained(&self) {
+    pub async fn wait_drained(&self) {
         poll_fn(|_| {
             let mut shared = lock(&self.0);
             if !shared.is_drained() {
@@ -110,7 +110,7 @@ impl WriteEnd {
     }
 
     /// Closes the connection as soon as the reading task runs.
-    pub fn hang_up(&self) {
+    pub fn close(&self) {
         let mut shared = lock(&self.0);
         shared
             .broken

@@ -6,7 +6,7 @@
 //! the suspend was.
 //!
 //! A wall clock that steps forward may also have been wrong before, and then no time was lost. So a
-//! client asks the service after such a step ([`steps`]), and this time runs twice as fast until it
+//! client asks the service after such a step ([`wall_clock_steps`]), and this time runs twice as fast until it
 //! has caught up. A lease that is renewed continues, and one that cannot be renewed ends after half
 //! of its time. A wall clock that steps back changes nothing.
 //!
@@ -18,7 +18,7 @@ use std::time::Duration;
 use tenure_core::base::time::HostTime;
 
 /// How often a waiting task reads the clocks, because timers stop while the machine is suspended.
-const LOOK_EVERY: Duration = Duration::from_secs(1);
+const POLL_EVERY: Duration = Duration::from_secs(1);
 
 /// How far the wall clock must advance beyond the boot-time clock to count as a step. Smaller
 /// differences are normal corrections.
@@ -34,7 +34,7 @@ struct SuspendAwareClock {
 }
 
 impl SuspendAwareClock {
-    const fn begin(boot: HostTime, wall: Duration) -> Self {
+    const fn new(boot: HostTime, wall: Duration) -> Self {
         Self {
             boot,
             wall,
@@ -46,7 +46,7 @@ impl SuspendAwareClock {
 
     /// Advances the time by the difference to the last reading. If it used the difference to the
     /// first one, a wall clock that was once set back would hide every later suspend.
-    fn read(&mut self, boot: HostTime, wall: Duration) -> HostTime {
+    fn advance(&mut self, boot: HostTime, wall: Duration) -> HostTime {
         let went = boot.since(self.boot);
         let ahead = wall.saturating_sub(self.wall).saturating_sub(went);
         (self.boot, self.wall) = (boot, wall);
@@ -60,55 +60,55 @@ impl SuspendAwareClock {
 
 /// Reads the clocks. The whole process shares one time, so that a guard and the task that renews it
 /// agree.
-fn read<T>(what: impl FnOnce(&SuspendAwareClock) -> T) -> T {
+fn with_clock<T>(what: impl FnOnce(&SuspendAwareClock) -> T) -> T {
     static LONGER: Mutex<Option<SuspendAwareClock>> = Mutex::new(None);
     if cfg!(madsim) {
         // In the simulator both clocks are the same and make no steps, and its runs share no state.
-        return what(&SuspendAwareClock::begin(clock::now(), Duration::ZERO));
+        return what(&SuspendAwareClock::new(clock::now(), Duration::ZERO));
     }
     let mut longer = crate::lock(&LONGER);
     let (boot, wall) = (clock::now(), clock::since_1970());
-    let longer = longer.get_or_insert_with(|| SuspendAwareClock::begin(boot, wall));
-    longer.read(boot, wall);
+    let longer = longer.get_or_insert_with(|| SuspendAwareClock::new(boot, wall));
+    longer.advance(boot, wall);
     what(longer)
 }
 
 /// The time by which a client relies on a lease. Only differences between two values have a
 /// meaning.
 pub fn now() -> HostTime {
-    read(|longer| longer.now)
+    with_clock(|longer| longer.now)
 }
 
 /// How many steps forward the wall clock has made. After each step the client must ask the service
 /// which locks it holds.
-pub fn steps() -> u64 {
-    read(|longer| longer.steps)
+pub fn wall_clock_steps() -> u64 {
+    with_clock(|longer| longer.steps)
 }
 
 /// How long a task may sleep until the clocks must be read again, if `left` remains.
-fn nap(left: Duration) -> Duration {
-    match read(|longer| longer.owed < STEP) {
-        true => left.min(LOOK_EVERY),
-        false => left.min(LOOK_EVERY) / 2,
+fn sleep_limit(left: Duration) -> Duration {
+    match with_clock(|longer| longer.owed < STEP) {
+        true => left.min(POLL_EVERY),
+        false => left.min(POLL_EVERY) / 2,
     }
 }
 
 /// Waits until [`now`] is at least `when`. After a suspend this takes at most a second longer.
 pub async fn sleep_until(when: HostTime) {
-    while sleep_a_while(when).await {}
+    while sleep_once(when).await {}
 }
 
 /// Like [`sleep_until`], but also returns when the wall clock makes a step forward.
 pub async fn sleep_until_or_step(when: HostTime) {
-    let before = steps();
-    while steps() == before && sleep_a_while(when).await {}
+    let before = wall_clock_steps();
+    while wall_clock_steps() == before && sleep_once(when).await {}
 }
 
 /// Sleeps for a while. Returns whether `when` had not been reached before.
-async fn sleep_a_while(when: HostTime) -> bool {
+async fn sleep_once(when: HostTime) -> bool {
     let left = when.since(now());
     if !left.is_zero() {
-        clock::sleep(nap(left)).await;
+        clock::sleep(sleep_limit(left)).await;
     }
     !left.is_zero()
 }

@@ -2,7 +2,8 @@
 
 use crate::clock;
 use crate::tls::{
-    AuthenticatedUser, AuthorityId, Connector, PeerIdentity, TlsAcceptor, TlsStream, speaks_no_tls,
+    AuthenticatedUser, AuthorityId, Connector, PeerIdentity, TlsAcceptor, TlsStream,
+    is_peer_without_tls,
 };
 use bytes::{Buf, BytesMut};
 use std::future::poll_fn;
@@ -65,32 +66,32 @@ impl Incoming {
     /// # Errors
     ///
     /// The client does not use TLS, is too slow, or may not use this port.
-    pub async fn greet(self) -> io::Result<Stream> {
+    pub async fn handshake(self) -> io::Result<Stream> {
         let Some(tls) = self.tls else {
             return Ok(Stream::plain(self.inner));
         };
-        if tls.admits_without_tls(&self.inner).await? {
-            let anonymous = PeerIdentity::always(AuthenticatedUser::Anonymous);
+        if tls.is_allowed_plaintext(&self.inner).await? {
+            let anonymous = PeerIdentity::fixed(AuthenticatedUser::Anonymous);
             return Ok(Stream::new(PlainOrTls::Plain(self.inner), anonymous));
         }
         let handshake = Box::pin(TlsStream::accept(self.inner, &tls));
         handshake.await.map(Stream::tls)
     }
 
-    /// Like [`Incoming::greet`], but a client that begins with `start` needs no TLS.
+    /// Like [`Incoming::handshake`], but a client that begins with `start` needs no TLS.
     ///
     /// # Errors
     ///
-    /// As for [`Incoming::greet`].
-    pub async fn greet_unless(self, start: &[u8]) -> io::Result<HandshakeOutcome> {
+    /// As for [`Incoming::handshake`].
+    pub async fn handshake_unless_prefix(self, start: &[u8]) -> io::Result<HandshakeOutcome> {
         let is_exempt = match &self.tls {
-            Some(tls) => tls.receives_plain(&self.inner, start).await?,
+            Some(tls) => tls.has_plaintext_prefix(&self.inner, start).await?,
             None => false,
         };
         if !is_exempt {
-            return self.greet().await.map(HandshakeOutcome::Client);
+            return self.handshake().await.map(HandshakeOutcome::Client);
         }
-        let anonymous = PeerIdentity::always(AuthenticatedUser::Anonymous);
+        let anonymous = PeerIdentity::fixed(AuthenticatedUser::Anonymous);
         Ok(HandshakeOutcome::Exempt(Stream::new(
             PlainOrTls::Plain(self.inner),
             anonymous,
@@ -98,7 +99,7 @@ impl Incoming {
     }
 }
 
-/// The result of [`Incoming::greet_unless`].
+/// The result of [`Incoming::handshake_unless_prefix`].
 pub enum HandshakeOutcome {
     /// A client that speaks the protocol of the port.
     Client(Stream),
@@ -130,7 +131,7 @@ impl Listener {
         loop {
             match self.inner.accept().await {
                 Ok((inner, from)) => {
-                    prepare(&inner);
+                    set_socket_options(&inner);
                     let tls = self.tls.clone();
                     return (Incoming { inner, tls }, from);
                 }
@@ -144,7 +145,7 @@ impl Listener {
     }
 
     /// Whether this port uses TLS.
-    pub const fn speaks_tls(&self) -> bool {
+    pub const fn has_tls(&self) -> bool {
         self.tls.is_some()
     }
 
@@ -279,7 +280,8 @@ impl Dialer {
             let socket = connect_socket(address).await?;
             // This is boxed, so that connections without TLS need no space for a handshake.
             match Box::pin(TlsStream::connect(socket, tls)).await {
-                Err(error) if on_loopback == Some(OnLoopback::Either) && speaks_no_tls(&error) => {}
+                Err(error)
+                    if on_loopback == Some(OnLoopback::Either) && is_peer_without_tls(&error) => {}
                 greeted => return greeted.map(Stream::tls),
             }
         }
@@ -327,17 +329,16 @@ impl Dialer {
 
 async fn connect_socket(address: SocketAddr) -> io::Result<TcpStream> {
     let socket = TcpStream::connect(address).await?;
-    prepare(&socket);
+    set_socket_options(&socket);
     Ok(socket)
 }
 
-/// Sets the options of a new connection.
-fn prepare(stream: &TcpStream) {
+fn set_socket_options(stream: &TcpStream) {
     // Without this a small message waits until the previous one is acknowledged. A socket that
     // refuses an option still works.
     drop(stream.set_nodelay(true));
     #[cfg(not(madsim))]
-    drop(notice_lost_machine(stream));
+    drop(enable_keepalive(stream));
 }
 
 /// The transport below a connection.
@@ -373,7 +374,7 @@ impl Stream {
     fn plain(socket: TcpStream) -> Self {
         Self::new(
             PlainOrTls::Plain(socket),
-            PeerIdentity::always(AuthenticatedUser::Local),
+            PeerIdentity::fixed(AuthenticatedUser::Local),
         )
     }
 
@@ -398,7 +399,7 @@ impl Stream {
     }
 
     /// The identity of the other end.
-    pub const fn caller(&self) -> &PeerIdentity {
+    pub const fn peer_identity(&self) -> &PeerIdentity {
         &self.caller
     }
 
@@ -476,7 +477,7 @@ impl Stream {
 /// Lets the kernel close the connection if the other machine is gone, whether data is sent or not
 /// (`tcp(7)`).
 #[cfg(not(madsim))]
-fn notice_lost_machine(stream: &TcpStream) -> io::Result<()> {
+fn enable_keepalive(stream: &TcpStream) -> io::Result<()> {
     use rustix::net::sockopt;
     let lost_after_ms = u32::try_from(LOST_AFTER.as_millis()).unwrap_or(u32::MAX);
     sockopt::set_tcp_user_timeout(stream, lost_after_ms)?;

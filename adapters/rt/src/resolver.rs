@@ -64,7 +64,7 @@ impl Resolver {
             let host = hosts.entry(name.to_owned()).or_default();
             let running = match &host.running {
                 Some(running) => running.clone(),
-                None => host.running.insert(self.start(name)?).clone(),
+                None => host.running.insert(self.start_lookup(name)?).clone(),
             };
             (running, host.previous.clone())
         };
@@ -83,7 +83,10 @@ impl Resolver {
         }
     }
 
-    fn start(self: &Arc<Self>, name: &str) -> io::Result<watch::Receiver<Option<LookupResult>>> {
+    fn start_lookup(
+        self: &Arc<Self>,
+        name: &str,
+    ) -> io::Result<watch::Receiver<Option<LookupResult>>> {
         let (sender, receiver) = watch::channel(None);
         let (resolver, name) = (Arc::clone(self), name.to_owned());
         let thread = std::thread::Builder::new().name("name-lookup".to_owned());
@@ -108,7 +111,7 @@ mod tests {
     use std::sync::mpsc;
 
     /// A resolver whose look-ups each wait for the last byte of an address. 0 is a failure.
-    fn resolver() -> (Arc<Resolver>, mpsc::Sender<u8>) {
+    fn scripted_resolver() -> (Arc<Resolver>, mpsc::Sender<u8>) {
         let (answers, receiver) = mpsc::channel();
         let receiver = Mutex::new(receiver);
         let resolver = Resolver::new(move |_| match lock(&receiver).recv() {
@@ -123,13 +126,13 @@ mod tests {
     }
 
     /// The result of a caller that waits for a short time.
-    async fn impatient(resolver: &Arc<Resolver>) -> Option<Vec<SocketAddr>> {
+    async fn resolve_briefly(resolver: &Arc<Resolver>) -> Option<Vec<SocketAddr>> {
         let result = clock::timeout(2 * FRESH_RESULT_TIMEOUT, resolver.resolve("host")).await;
         result.and_then(Result::ok)
     }
 
     /// Answers the look-up that runs, and waits for its end.
-    async fn finish(resolver: &Resolver, answers: &mpsc::Sender<u8>, byte: u8) {
+    async fn finish_lookup(resolver: &Resolver, answers: &mpsc::Sender<u8>, byte: u8) {
         let running = lock(&resolver.hosts)["host"].running.clone();
         let mut running = running.expect("a look-up runs");
         answers.send(byte).expect("the resolver is there");
@@ -138,16 +141,16 @@ mod tests {
 
     #[test]
     fn the_result_of_a_slow_look_up_serves_the_next_caller() {
-        let (resolver, answers) = resolver();
+        let (resolver, answers) = scripted_resolver();
         let test = async {
-            assert_eq!(impatient(&resolver).await, None);
-            assert_eq!(impatient(&resolver).await, None);
+            assert_eq!(resolve_briefly(&resolver).await, None);
+            assert_eq!(resolve_briefly(&resolver).await, None);
             for byte in [1, 2] {
-                finish(&resolver, &answers, byte).await;
-                assert_eq!(impatient(&resolver).await, Some(address(byte)));
+                finish_lookup(&resolver, &answers, byte).await;
+                assert_eq!(resolve_briefly(&resolver).await, Some(address(byte)));
             }
-            finish(&resolver, &answers, 0).await;
-            assert_eq!(impatient(&resolver).await, None, "the name is gone");
+            finish_lookup(&resolver, &answers, 0).await;
+            assert_eq!(resolve_briefly(&resolver).await, None, "the name is gone");
         };
         // The runtime ends although a look-up still runs.
         block_on(test).expect("the runtime starts");
@@ -155,13 +158,13 @@ mod tests {
 
     #[test]
     fn an_old_result_is_not_used() {
-        let (resolver, _answers) = resolver();
+        let (resolver, _answers) = scripted_resolver();
         let host = HostLookup {
             running: None,
             previous: Some((address(1), clock::now())),
         };
         lock(&resolver.hosts).insert("host".to_owned(), host);
-        let found = block_on(impatient(&resolver));
+        let found = block_on(resolve_briefly(&resolver));
         assert_eq!(found.expect("the runtime starts"), None);
     }
 }

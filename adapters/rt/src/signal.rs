@@ -19,7 +19,7 @@ impl StopSignals {
     }
 
     /// Waits for one of the signals.
-    pub async fn asked(&mut self) {
+    pub async fn recv(&mut self) {
         self.0.recv().await;
     }
 }
@@ -71,7 +71,7 @@ impl StopSignals {
     }
 
     /// Waits for the signal. Waits forever if the simulator does not support it.
-    pub async fn asked(&mut self) {
+    pub async fn recv(&mut self) {
         if tokio::signal::ctrl_c().await.is_err() {
             std::future::pending::<()>().await;
         }

@@ -67,15 +67,15 @@ pub fn submit(call: BlockingCall) -> Result<(), BlockingCall> {
 }
 
 /// Whether a submitted call has not begun yet.
-pub fn has_call() -> bool {
+pub fn has_pending_call() -> bool {
     NEXT_CALL.with_borrow(|next| matches!(next, Some(Some(_))))
 }
 
 /// Lets the submitted call begin. Returns when it has ended, or when the standby thread has taken
 /// over. Other tasks do not run in between.
-pub async fn make_call() {
+pub async fn run_pending_call() {
     // This needs no waker: a thread that enters the runtime polls the main future first.
-    poll_fn(|_| match has_call() {
+    poll_fn(|_| match has_pending_call() {
         true => Poll::Pending,
         false => Poll::Ready(()),
     })

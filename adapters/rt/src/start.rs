@@ -13,20 +13,22 @@ use std::io;
 #[cfg(not(madsim))]
 pub fn block_on<F: Future>(main: F) -> io::Result<F::Output> {
     let (mut main, mut output) = (std::pin::pin!(main), None);
-    run(&mut |context| main.as_mut().poll(context).map(|it| output = Some(it)))?;
+    run_until_ready(&mut |context| main.as_mut().poll(context).map(|it| output = Some(it)))?;
     Ok(output.expect("the runtime runs until `main` has ended"))
 }
 
 /// This is not generic, so that tokio's scheduler is compiled once, and with this crate's
 /// optimizations.
 #[cfg(not(madsim))]
-fn run(poll: &mut dyn FnMut(&mut std::task::Context<'_>) -> std::task::Poll<()>) -> io::Result<()> {
-    runtime()?.block_on(std::future::poll_fn(poll));
+fn run_until_ready(
+    poll: &mut dyn FnMut(&mut std::task::Context<'_>) -> std::task::Poll<()>,
+) -> io::Result<()> {
+    build_runtime()?.block_on(std::future::poll_fn(poll));
     Ok(())
 }
 
 #[cfg(not(madsim))]
-pub(crate) fn runtime() -> io::Result<tokio::runtime::Runtime> {
+pub(crate) fn build_runtime() -> io::Result<tokio::runtime::Runtime> {
     let mut builder = tokio::runtime::Builder::new_current_thread();
     builder.enable_all().build()
 }

@@ -15,7 +15,7 @@ async fn pair() -> (Stream, Stream) {
     let dialed = spawn(Stream::connect(address));
     let (taken, _) = listener.accept().await;
     let dialed = dialed.await.expect("the task lives");
-    let taken = taken.greet().await.expect("there is nothing to do");
+    let taken = taken.handshake().await.expect("there is nothing to do");
     (taken, dialed.expect("a server listens"))
 }
 
@@ -97,20 +97,20 @@ fn an_alarm_rings_by_its_deadline_also_if_that_moves() {
         let mut alarm = clock::Alarm::default();
         let begin = clock::now();
         let at = |ms| begin.plus(Duration::from_millis(ms));
-        let gone = clock::timeout(Duration::from_millis(1), alarm.ring(at(60_000))).await;
+        let gone = clock::timeout(Duration::from_millis(1), alarm.wait_until(at(60_000))).await;
         assert_eq!(gone, None, "a minute is longer");
         // An earlier deadline: the old timer would fire much too late.
-        alarm.ring(at(4)).await;
+        alarm.wait_until(at(4)).await;
         assert!(clock::now() >= at(4) && clock::now() < at(30_000));
         // A later deadline: the timer may fire early, but never late.
         let soon = loop {
             let soon = clock::now().plus(Duration::from_millis(2));
-            let rang = clock::timeout(Duration::ZERO, alarm.ring(soon)).await;
+            let rang = clock::timeout(Duration::ZERO, alarm.wait_until(soon)).await;
             if rang.is_none() {
                 break soon; // otherwise this thread was paused for too long
             }
         };
-        alarm.ring(at(60_000)).await;
+        alarm.wait_until(at(60_000)).await;
         assert!(clock::now() >= soon && clock::now() < at(30_000));
     })
     .expect("the runtime starts");
@@ -150,14 +150,14 @@ fn what_is_said_leaves_at_once_and_the_rest_is_left_to_the_task() {
     block_on(async {
         let (a, mut b) = pair().await;
         let (writer, mut reader) = duplex::split(a, limits(16 << 20));
-        assert!(writer.say(|out| out.extend_from_slice(b"hello")));
+        assert!(writer.try_write(|out| out.extend_from_slice(b"hello")));
         writer.flush();
         // The reading end has not been polled, so the writer used the socket itself.
         let mut input = BytesMut::new();
         assert_eq!(b.read(&mut input).await.expect("it came"), 5);
 
         let much = vec![7; 16 << 20];
-        assert!(writer.say(|out| out.extend_from_slice(&much)));
+        assert!(writer.try_write(|out| out.extend_from_slice(&much)));
         writer.flush();
         let task = spawn(async move { reader.read(&mut BytesMut::new()).await });
         let mut read = 0;
@@ -166,12 +166,12 @@ fn what_is_said_leaves_at_once_and_the_rest_is_left_to_the_task() {
             read += b.read(&mut input).await.expect("the rest comes");
         }
         assert_eq!(read, much.len());
-        assert!(writer.say(|out| assert!(!out.try_reclaim(1 << 20), "the buffer is kept")));
-        writer.hang_up();
+        assert!(writer.try_write(|out| assert!(!out.try_reclaim(1 << 20), "the buffer is kept")));
+        writer.close();
         let end = task.await.expect("the task lives");
         let kind = end.map_err(|error| error.kind());
         assert_eq!(kind, Err(std::io::ErrorKind::ConnectionAborted));
-        assert!(!writer.say(|_| ()), "the connection is over");
+        assert!(!writer.try_write(|_| ()), "the connection is over");
     })
     .expect("the runtime starts");
 }
@@ -182,7 +182,7 @@ fn a_speaker_that_is_not_heard_is_stopped_at_its_limit() {
         let (a, _b) = pair().await;
         let (writer, _hearer) = duplex::split(a, limits(1000));
         let mut said = 0;
-        while writer.say(|out| out.extend_from_slice(&[0; 100])) {
+        while writer.try_write(|out| out.extend_from_slice(&[0; 100])) {
             said += 100;
             assert!(said <= 1100, "the limit is {said}");
         }
@@ -201,7 +201,7 @@ fn a_peer_that_does_not_read_is_not_read_from() {
         };
         let (writer, mut reader) = duplex::split(a, deaf);
         let much = 32 << 20;
-        assert!(writer.say(|out| out.resize(much, 1)));
+        assert!(writer.try_write(|out| out.resize(much, 1)));
         writer.flush();
         b.write_all(&mut BytesMut::from(&b"more!"[..]))
             .await

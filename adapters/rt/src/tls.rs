@@ -38,8 +38,7 @@ use std::io;
 use std::sync::{Arc, LazyLock};
 use verifier::{CertificateRole, ClientVerifier, ServerVerifier, TrustedAuthorities};
 
-/// The cryptographic algorithms.
-fn provider() -> &'static Arc<CryptoProvider> {
+fn crypto_provider() -> &'static Arc<CryptoProvider> {
     static PROVIDER: LazyLock<Arc<CryptoProvider>> = LazyLock::new(|| {
         // The library's default order prefers P-384 to X25519, which is much faster and as secure.
         let kx_groups = vec![
@@ -56,8 +55,8 @@ fn provider() -> &'static Arc<CryptoProvider> {
 }
 
 /// The algorithms that verify signatures.
-fn algorithms() -> &'static WebPkiSupportedAlgorithms {
-    &provider().signature_verification_algorithms
+fn signature_algorithms() -> &'static WebPkiSupportedAlgorithms {
+    &crypto_provider().signature_verification_algorithms
 }
 
 /// The certificate of this process, which is renewed before it expires.
@@ -71,7 +70,7 @@ impl LocalCertificate {
     /// # Errors
     ///
     /// A name or an address is invalid.
-    pub fn server(authorities: &Authorities, hosts: Vec<String>) -> Result<Self, IssueError> {
+    pub fn for_server(authorities: &Authorities, hosts: Vec<String>) -> Result<Self, IssueError> {
         let renewed = RenewingCertificate::new(authorities.clone(), CertificateRole::Server, hosts);
         renewed.map(|renewed| Self(Arc::new(renewed)))
     }
@@ -81,7 +80,7 @@ impl LocalCertificate {
     /// # Errors
     ///
     /// The library cannot create the certificate.
-    pub fn root(authorities: &Authorities) -> Result<Self, IssueError> {
+    pub fn for_root(authorities: &Authorities) -> Result<Self, IssueError> {
         let renewed =
             RenewingCertificate::new(authorities.clone(), CertificateRole::Root, Vec::new());
         renewed.map(|renewed| Self(Arc::new(renewed)))
@@ -98,15 +97,15 @@ struct CertificateSelector {
 
 impl ResolvesServerCert for CertificateSelector {
     fn resolve(&self, hello: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
-        let is_ours = hello.server_name() == Some(CertificateRole::Server.host());
-        let given = self.given.pair().filter(|_| !is_ours);
-        Some(given.unwrap_or_else(|| self.own.0.now()))
+        let is_ours = hello.server_name() == Some(CertificateRole::Server.host_name());
+        let given = self.given.server_cert().filter(|_| !is_ours);
+        Some(given.unwrap_or_else(|| self.own.0.current()))
     }
 }
 
 impl ResolvesClientCert for LocalCertificate {
     fn resolve(&self, _: &[&[u8]], _: &[SignatureScheme]) -> Option<Arc<CertifiedKey>> {
-        Some(self.0.now())
+        Some(self.0.current())
     }
 
     fn has_certs(&self) -> bool {
@@ -143,7 +142,7 @@ impl TlsAcceptor {
             believed: TrustedAuthorities::Own(authorities.clone()),
             only_servers: port == Port::Peers,
         };
-        let config = ServerConfig::builder_with_provider(Arc::clone(provider()))
+        let config = ServerConfig::builder_with_provider(Arc::clone(crypto_provider()))
             .with_protocol_versions(&[&version::TLS13])
             .expect("the algorithms are those of TLS 1.3")
             .with_client_cert_verifier(Arc::new(clients));
@@ -205,8 +204,8 @@ impl Connector {
     /// Connects to servers of the cluster with this authority, as `me`. Without that, the client
     /// does not authenticate by a certificate.
     pub fn new(authority: AuthorityId, me: Option<&LocalCertificate>) -> Self {
-        let config = Self::to(TrustedAuthorities::Named(authority));
-        Self::of(match me {
+        let config = Self::config_builder(TrustedAuthorities::Named(authority));
+        Self::from_config(match me {
             Some(me) => config.with_client_cert_resolver(Arc::new(me.clone())),
             None => config.with_no_client_auth(),
         })
@@ -214,13 +213,13 @@ impl Connector {
 
     /// Connects to servers of the cluster that `me` belongs to. During a rotation of the token key
     /// both authorities are accepted.
-    pub fn within(me: &LocalCertificate) -> Self {
+    pub fn for_local_cluster(me: &LocalCertificate) -> Self {
         let authorities = me.0.authorities.clone();
-        let config = Self::to(TrustedAuthorities::Own(authorities.clone()));
+        let config = Self::config_builder(TrustedAuthorities::Own(authorities.clone()));
         let given = OperatorCerts::default();
         Self {
             checker: Some(CertificateChecker { authorities, given }),
-            ..Self::of(config.with_client_cert_resolver(Arc::new(me.clone())))
+            ..Self::from_config(config.with_client_cert_resolver(Arc::new(me.clone())))
         }
     }
 
@@ -235,12 +234,12 @@ impl Connector {
         certificate: &[u8],
         key: &[u8],
     ) -> Result<Self, CertError> {
-        let pair = Arc::new(SingleCertAndKey::from(operator_certs::pair(
+        let pair = Arc::new(SingleCertAndKey::from(operator_certs::parse_cert_and_key(
             certificate,
             key,
         )?));
-        let config = Self::to(TrustedAuthorities::Named(authority));
-        Ok(Self::of(config.with_client_cert_resolver(pair)))
+        let config = Self::config_builder(TrustedAuthorities::Named(authority));
+        Ok(Self::from_config(config.with_client_cert_resolver(pair)))
     }
 
     /// Connects in the same way, but to servers of the cluster with this authority.
@@ -250,18 +249,20 @@ impl Connector {
         let servers = Arc::new(ServerVerifier(TrustedAuthorities::Named(authority)));
         // This is rustls's name for a custom verifier.
         config.dangerous().set_certificate_verifier(servers);
-        Self::of(config)
+        Self::from_config(config)
     }
 
-    fn to(believed: TrustedAuthorities) -> ConfigBuilder<ClientConfig, WantsClientCert> {
-        ClientConfig::builder_with_provider(Arc::clone(provider()))
+    fn config_builder(
+        believed: TrustedAuthorities,
+    ) -> ConfigBuilder<ClientConfig, WantsClientCert> {
+        ClientConfig::builder_with_provider(Arc::clone(crypto_provider()))
             .with_protocol_versions(&[&version::TLS13])
             .expect("the algorithms are those of TLS 1.3")
             .dangerous() // rustls's name for a custom verifier
             .with_custom_certificate_verifier(Arc::new(ServerVerifier(believed)))
     }
 
-    fn of(mut config: ClientConfig) -> Self {
+    fn from_config(mut config: ClientConfig) -> Self {
         config.resumption = Resumption::disabled();
         Self {
             config: Arc::new(config),
@@ -277,23 +278,23 @@ const NO_TLS: &str = "it does not use TLS";
 const FOREIGN: &str = "it does not belong to this cluster: it has another token key, or another machine intercepts the connection";
 
 /// Whether a handshake failed because the other side has another token key.
-pub fn is_foreign(error: &io::Error) -> bool {
-    says(error, FOREIGN)
+pub fn is_other_cluster(error: &io::Error) -> bool {
+    has_message(error, FOREIGN)
 }
 
 /// Whether a handshake failed because the other side does not use TLS. It sent something else, or
 /// closed the connection at once.
-pub(crate) fn speaks_no_tls(error: &io::Error) -> bool {
+pub(crate) fn is_peer_without_tls(error: &io::Error) -> bool {
     use io::ErrorKind::{ConnectionReset, UnexpectedEof};
-    matches!(error.kind(), UnexpectedEof | ConnectionReset) || says(error, NO_TLS)
+    matches!(error.kind(), UnexpectedEof | ConnectionReset) || has_message(error, NO_TLS)
 }
 
-fn says(error: &io::Error, text: &str) -> bool {
+fn has_message(error: &io::Error, text: &str) -> bool {
     error.get_ref().is_some_and(|why| why.to_string() == text)
 }
 
 /// The error of a failed handshake, with a text that helps an operator.
-fn failed(error: &rustls::Error) -> io::Error {
+fn handshake_error(error: &rustls::Error) -> io::Error {
     use rustls::{AlertDescription, CertificateError, Error, InvalidMessage};
     let what = match error {
         Error::InvalidMessage(InvalidMessage::InvalidContentType) => NO_TLS,

@@ -19,7 +19,7 @@ use tenure_core::wal::backup::{BackupHeader, HEADER_BYTES, HeaderError, KeyFinge
 use tenure_core::wal::snapshot::{SnapshotDamage, SnapshotReader};
 use tenure_rt::clock;
 
-pub use offline::{OfflineBackupError, save_from};
+pub use offline::{OfflineBackupError, save_from_data_dir};
 
 mod offline;
 mod summary;
@@ -65,7 +65,10 @@ impl Backup {
     ///
     /// The file can't be read, is no backup, or is damaged.
     pub fn read(path: &Path) -> Result<Self, BackupError> {
-        Self::checked(path, open(path).and_then(|file| read(&file)))
+        Self::from_read_result(
+            path,
+            open_nonblocking(path).and_then(|file| read_backup(&file)),
+        )
     }
 
     /// Like [`Backup::read`], for an open file. Messages call it `name`.
@@ -74,10 +77,10 @@ impl Backup {
     ///
     /// As for [`Backup::read`].
     pub fn read_open(file: &File, name: &Path) -> Result<Self, BackupError> {
-        Self::checked(name, read(file))
+        Self::from_read_result(name, read_backup(file))
     }
 
-    fn checked(
+    fn from_read_result(
         path: &Path,
         read: Result<(BackupHeader, Machine), BackupProblem>,
     ) -> Result<Self, BackupError> {
@@ -99,7 +102,7 @@ impl Backup {
 
     /// The highest fence that the backup knows.
     pub fn highest_fence(&self) -> Fence {
-        self.machine.granted_fence()
+        self.machine.highest_granted_fence()
     }
 
     /// Copies the backup into the empty file `to`, with a date that lies `age` back. An earlier date
@@ -112,7 +115,7 @@ impl Backup {
         let mut header = self.header;
         header.taken = header.taken.min(clock::since_1970().saturating_sub(age));
         let mut from = File::open(&self.path)?;
-        head(&mut from)?;
+        read_head(&mut from)?;
         to.write_all(&header.encode())?;
         io::copy(&mut from, to).map(drop)
     }
@@ -124,13 +127,13 @@ impl Backup {
         genesis: &SharedConfig,
         secrets: &Secrets,
     ) -> Result<Machine, BackupError> {
-        let mut losses = self.losses();
-        losses.extend(self.loss_of_key(secrets));
+        let mut losses = self.restore_losses();
+        losses.extend(self.key_change_loss(secrets));
         let (taken, now) = (self.header.taken, clock::since_1970());
-        let from_future = self.later_than(now);
+        let from_future = self.future_date_message(now);
         let successor = self
             .machine
-            .succeeded_by(genesis, RestoreTimes { taken, now });
+            .into_restored_cluster(genesis, RestoreTimes { taken, now });
         let successor = successor.map_err(|error| BackupError {
             path: self.path,
             problem: match error {
@@ -146,8 +149,8 @@ impl Backup {
 }
 
 /// The mark of the first of these token keys.
-fn mark_of(secrets: &Secrets) -> KeyFingerprint {
-    KeyFingerprint::of(token_key::signer(&token_key::id(secrets)))
+fn first_key_mark(secrets: &Secrets) -> KeyFingerprint {
+    KeyFingerprint::from_key_id(token_key::signing_key_id(&token_key::key_id(secrets)))
 }
 
 /// Whether a file has other content than a backup, whole or damaged.
@@ -155,25 +158,25 @@ fn mark_of(secrets: &Secrets) -> KeyFingerprint {
 /// # Errors
 ///
 /// The file can't be read.
-pub fn is_foreign(path: &Path) -> io::Result<bool> {
-    let head = head(&mut File::open(path)?)?;
+pub fn has_other_content(path: &Path) -> io::Result<bool> {
+    let head = read_head(&mut File::open(path)?)?;
     Ok(!head.is_empty() && matches!(BackupHeader::decode(&head), Err(HeaderError::Foreign)))
 }
 
-fn head(file: &mut impl Read) -> io::Result<Vec<u8>> {
+fn read_head(file: &mut impl Read) -> io::Result<Vec<u8>> {
     let mut bytes = Vec::new();
     file.take(HEADER_BYTES as u64).read_to_end(&mut bytes)?;
     Ok(bytes)
 }
 
 /// Opens a file at once. The usual way would wait for the writer of a named pipe.
-fn open(path: &Path) -> Result<File, BackupProblem> {
+fn open_nonblocking(path: &Path) -> Result<File, BackupProblem> {
     let flags = OFlags::RDONLY | OFlags::NONBLOCK | OFlags::CLOEXEC;
     let opened = rustix::fs::open(path, flags, Mode::empty());
     Ok(opened.map_err(io::Error::from)?.into())
 }
 
-fn read(mut file: &File) -> Result<(BackupHeader, Machine), BackupProblem> {
+fn read_backup(mut file: &File) -> Result<(BackupHeader, Machine), BackupProblem> {
     let metadata = file.metadata()?;
     if !metadata.is_file() {
         return Err(BackupProblem::NoFile);
@@ -181,18 +184,18 @@ fn read(mut file: &File) -> Result<(BackupHeader, Machine), BackupProblem> {
     let snapshot_bytes = metadata.len().saturating_sub(HEADER_BYTES as u64);
     file.rewind()?;
     let mut file = BufReader::new(file);
-    let mut bytes = head(&mut file)?;
+    let mut bytes = read_head(&mut file)?;
     let header = BackupHeader::decode(&bytes)?;
     let mut reader = SnapshotReader::new(header.cluster, header.id, snapshot_bytes);
     let seed = Seed::new(getrandom::u64().map_err(io::Error::from)?);
     let mut restore = SnapshotRestorer::new(header.id, Limits::default(), seed);
     let mut progress = Progress::of_bytes("Checking the backup", Some(snapshot_bytes));
     while !reader.is_done() {
-        bytes.resize(reader.wants()?, 0);
+        bytes.resize(reader.bytes_needed()?, 0);
         file.read_exact(&mut bytes)?;
         progress.add(bytes.len());
-        if let Some(chunk) = reader.take(&bytes)? {
-            restore.chunk(chunk)?;
+        if let Some(chunk) = reader.feed(&bytes)? {
+            restore.read_chunk(chunk)?;
         }
     }
     Ok((header, restore.finish()?))

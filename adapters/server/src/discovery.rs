@@ -3,20 +3,20 @@
 use std::time::Duration;
 use tenure_core::base::ids::NodeId;
 use tenure_host::Status;
-use tenure_http::client::{HttpRequest, ask_there};
+use tenure_http::client::{HttpRequest, send_to_address};
 use tenure_rt::clock;
 use tenure_rt::net::{Dialer, resolve_all};
 use tenure_rt::sync::watch;
 use tenure_tcp::DiscoveryHandle;
 
 /// How long one server may take to answer.
-const PATIENCE: Duration = Duration::from_secs(1);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(1);
 /// The pause after all servers were asked.
 const PAUSE: Duration = Duration::from_secs(1);
 
 /// While this server knows no leader, repeatedly asks the servers at `addresses` for their peer
 /// addresses. Runs until this server stops.
-pub(crate) async fn members(
+pub(crate) async fn discover_members(
     (dialer, addresses): (Dialer, Vec<String>),
     finder: DiscoveryHandle,
     mut status: watch::Receiver<Status>,
@@ -26,24 +26,27 @@ pub(crate) async fn members(
         clock::sleep(PAUSE).await;
         if is_lost(&status.borrow()) {
             for name in &addresses {
-                ask(&dialer, name, &finder).await;
+                query_peer_addresses(&dialer, name, &finder).await;
             }
         }
     }
 }
 
 /// Asks every address of a name, which may stand for several servers.
-async fn ask(dialer: &Dialer, name: &str, finder: &DiscoveryHandle) {
-    let found = clock::timeout(PATIENCE, resolve_all(name)).await;
+async fn query_peer_addresses(dialer: &Dialer, name: &str, finder: &DiscoveryHandle) {
+    let found = clock::timeout(REQUEST_TIMEOUT, resolve_all(name)).await;
     for address in found.and_then(Result::ok).unwrap_or_default() {
         let ask = HttpRequest::get("/v1/server");
-        let answer = clock::timeout(PATIENCE, ask_there(dialer, (address, name), &ask));
+        let answer = clock::timeout(
+            REQUEST_TIMEOUT,
+            send_to_address(dialer, (address, name), &ask),
+        );
         let Some(Ok((200, server))) = answer.await else {
             continue;
         };
         // A server of another version may not report these fields.
         if let (Some(id), Some(peer)) = (server["id"].as_u64(), server["peer"].as_str()) {
-            finder.found(NodeId::new(id), peer);
+            finder.on_address_found(NodeId::new(id), peer);
         }
     }
 }

@@ -44,48 +44,48 @@ pub(crate) struct BootstrapListeners<'l> {
 }
 
 /// The owner of the data directory. Determines one if there is no data yet.
-pub(crate) async fn owner(
+pub(crate) async fn determine_owner(
     settings: &Settings,
     lobby: BootstrapListeners<'_>,
 ) -> Result<DirectoryOwner, StartError> {
     let dir = &settings.data;
-    if let Some(owner) = Disk::owner(dir)? {
-        return with_data(settings, owner, &lobby.dialer).await;
+    if let Some(owner) = Disk::read_owner(dir)? {
+        return check_existing_owner(settings, owner, &lobby.dialer).await;
     }
     let mut restored = None;
     let (node, genesis, incarnation) = match &settings.origin {
         ClusterSource::Listed(config) | ClusterSource::Dev(config)
             if config.members().len() > 1 =>
         {
-            let incarnation = found_together(settings, config, lobby).await?;
+            let incarnation = bootstrap_with_peers(settings, config, lobby).await?;
             (config.me(), config.shared().clone(), incarnation)
         }
         // The server's disk may have been lost. Then no other server could say that the cluster
         // exists already.
         ClusterSource::Listed(_) => return Err(StartError::Alone(dir.clone())),
         ClusterSource::Bootstrap(Some(config)) | ClusterSource::Dev(config) => {
-            (config.me(), config.shared().clone(), draw()?)
+            (config.me(), config.shared().clone(), random_incarnation()?)
         }
         ClusterSource::Bootstrap(None) => {
-            let genesis = found_alone(ClusterId(random()?), &settings.member)?;
-            (FOUNDER, genesis, draw()?)
+            let genesis = single_member_config(ClusterId(random_bytes()?), &settings.member)?;
+            (FOUNDER, genesis, random_incarnation()?)
         }
         ClusterSource::Restore(file) => {
-            let (genesis, state) = restore(settings, file)?;
+            let (genesis, state) = restore_from_backup(settings, file)?;
             restored = Some(state);
-            (FOUNDER, genesis, draw()?)
+            (FOUNDER, genesis, random_incarnation()?)
         }
         ClusterSource::Join(how) => {
-            let ours = known_key(settings)?;
+            let ours = existing_token_key(settings)?;
             let joined =
                 join::join(how, &settings.member, ours.as_ref(), settings.require_keys).await?;
             if let (None, Some(received), TokenKey::Own(path)) =
                 (&ours, &joined.token_key, &settings.token_key)
             {
-                token_key::keep(path, received)?;
+                token_key::store_key(path, received)?;
             }
-            members_file::save(dir, &joined.config);
-            (joined.node, joined.genesis, draw()?)
+            members_file::save_config(dir, &joined.config);
+            (joined.node, joined.genesis, random_incarnation()?)
         }
         ClusterSource::Remembered => return Err(StartError::Empty(dir.clone())),
     };
@@ -101,7 +101,9 @@ pub(crate) async fn owner(
     let (identity, config) = (owner.identity(incarnation), genesis.encode());
     let format = |state| Disk::format_with(dir, identity, config, state, &options);
     match restored.as_mut() {
-        Some(state) => progress::during("Restoring the backup", || format(Some(state)))?,
+        Some(state) => {
+            progress::show_while_blocking("Restoring the backup", || format(Some(state)))?
+        }
         None => format(None)?,
     }
     bootstrap_file::remove(dir);
@@ -113,7 +115,7 @@ pub(crate) async fn owner(
 }
 
 /// The expected owner of a data directory that belongs to `found`, if the settings fit it.
-async fn with_data(
+async fn check_existing_owner(
     settings: &Settings,
     found: DirectoryOwner,
     dialer: &Dialer,
@@ -126,7 +128,8 @@ async fn with_data(
         ClusterSource::Restore(_) => Err(StartError::RestoreOver(dir.clone())),
         // A server that has replaced a listed member keeps its file, but has a later number.
         ClusterSource::Listed(config)
-            if found.cluster == config.cluster() && found.node > config.shared().node_last() =>
+            if found.cluster == config.cluster()
+                && found.node > config.shared().highest_node_id() =>
         {
             Ok(found)
         }
@@ -144,7 +147,7 @@ async fn with_data(
 
 /// The token key, if it exists before this server has data. An invited server gets it with the
 /// answer to its join. A server that founds a cluster alone makes it later.
-pub(crate) fn known_key(settings: &Settings) -> Result<Option<Secrets>, TokenKeyError> {
+pub(crate) fn existing_token_key(settings: &Settings) -> Result<Option<Secrets>, TokenKeyError> {
     match &settings.token_key {
         TokenKey::Own(path) if !path.exists() => Ok(None),
         key => token_key::load(key).map(Some),
@@ -153,19 +156,22 @@ pub(crate) fn known_key(settings: &Settings) -> Result<Option<Secrets>, TokenKey
 
 /// The first configuration and state of a new cluster, from a backup. The operator must provide a
 /// token key: with a new one that was made by mistake, no API key would work.
-fn restore(settings: &Settings, file: &Path) -> Result<(SharedConfig, Machine), StartError> {
+fn restore_from_backup(
+    settings: &Settings,
+    file: &Path,
+) -> Result<(SharedConfig, Machine), StartError> {
     let backup = Backup::read(file)?;
     let no_key = || StartError::RestoreKey(settings.token_key.path().to_owned());
-    let secrets = known_key(settings)?.ok_or_else(no_key)?;
-    let cluster = backup.header().cluster.successor(random()?);
-    let genesis = found_alone(cluster, &settings.member)?;
+    let secrets = existing_token_key(settings)?.ok_or_else(no_key)?;
+    let cluster = backup.header().cluster.successor(random_bytes()?);
+    let genesis = single_member_config(cluster, &settings.member)?;
     let state = backup.restore(&genesis, &secrets)?;
     Ok((genesis, state))
 }
 
 /// Waits until all members of the list are there and agree, and stores the IDs of their data
 /// directories. Returns that of this server.
-async fn found_together(
+async fn bootstrap_with_peers(
     settings: &Settings,
     config: &Config,
     lobby: BootstrapListeners<'_>,
@@ -176,12 +182,12 @@ async fn found_together(
     tenure_disk::create_private_folder(dir)?;
     let lock = DirectoryLock::take(dir)?;
     let kept = bootstrap_file::load(dir)?;
-    let bootstrap = Bootstrap::begin(config.clone(), kept, draw()?)?;
+    let bootstrap = Bootstrap::begin(config.clone(), kept, random_incarnation()?)?;
     let incarnation = bootstrap.record().incarnation;
-    let keep = |record: &_| bootstrap_file::keep(dir, record);
+    let keep = |record: &_| bootstrap_file::store_record(dir, record);
     let founders = select! { biased;
-        founders = tenure_tcp::found((lobby.for_peers, lobby.dialer), bootstrap, keep, lobby.waits) => founders?,
-        never = native::turn_away(lobby.for_clients, lobby.waits.subscribe()) => match never {},
+        founders = tenure_tcp::bootstrap_cluster((lobby.for_peers, lobby.dialer), bootstrap, keep, lobby.waits) => founders?,
+        never = native::reject_while_waiting(lobby.for_clients, lobby.waits.subscribe()) => match never {},
     };
     // Store this before the data directory belongs to a cluster, because it decides later which
     // servers may connect.
@@ -191,18 +197,18 @@ async fn found_together(
 }
 
 /// Draws a random ID for a data directory.
-fn draw() -> io::Result<Incarnation> {
+fn random_incarnation() -> io::Result<Incarnation> {
     Ok(Incarnation::new(getrandom::u64()?))
 }
 
-fn random<const BYTES: usize>() -> io::Result<[u8; BYTES]> {
+fn random_bytes<const BYTES: usize>() -> io::Result<[u8; BYTES]> {
     let mut bytes = [0; BYTES];
     getrandom::fill(&mut bytes)?;
     Ok(bytes)
 }
 
 /// The first configuration of a cluster with this server as its only member.
-fn found_alone(cluster: ClusterId, member: &Member) -> Result<SharedConfig, StartError> {
+fn single_member_config(cluster: ClusterId, member: &Member) -> Result<SharedConfig, StartError> {
     let member = Member {
         node: FOUNDER,
         ..member.clone()

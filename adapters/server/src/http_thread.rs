@@ -49,9 +49,9 @@ impl HttpListener {
             .spawn(move || {
                 let served = block_on(async {
                     if let Some(folder) = folder {
-                        drop(spawn(folder.follow()));
+                        drop(spawn(folder.watch_files()));
                     }
-                    run(address, tell, (greeting, what), why).await
+                    run_http_thread(address, tell, (greeting, what), why).await
                 });
                 if let Ok(Err(error)) | Err(error) = served {
                     tracing::error!(%error, "the HTTP server has stopped");
@@ -69,14 +69,14 @@ impl HttpListener {
     }
 
     /// Makes handshakes from now on, with TLS if there is an acceptor.
-    pub(crate) fn greeting(self, acceptor: Option<TlsAcceptor>) -> Self {
+    pub(crate) fn start_accepting(self, acceptor: Option<TlsAcceptor>) -> Self {
         self.greets.send_replace(Some(acceptor));
         self
     }
 
     /// What this server waits for before it is ready. Clients get this text as soon as it is not
     /// empty.
-    pub(crate) const fn waits(&self) -> &watch::Sender<String> {
+    pub(crate) const fn wait_reason(&self) -> &watch::Sender<String> {
         &self.waits
     }
 
@@ -91,7 +91,7 @@ impl HttpListener {
 
 impl HttpThread {
     /// After the node has stopped, waits until all waiting clients have their answers.
-    pub(crate) async fn end(self) {
+    pub(crate) async fn join(self) {
         let ended = clock::timeout(CLOSE_TIMEOUT, self.0);
         if ended.await.is_none() {
             tracing::debug!("some HTTP clients were not told that the server stops");
@@ -99,7 +99,7 @@ impl HttpThread {
     }
 }
 
-async fn run(
+async fn run_http_thread(
     address: SocketAddr,
     tell: oneshot::Sender<io::Result<()>>,
     (mut greeting, what): (watch::Receiver<HandshakeMode>, oneshot::Receiver<HttpTasks>),
@@ -121,14 +121,14 @@ async fn run(
     let listener = listener.with_tls(acceptor.flatten());
     let served = select! { biased;
         served = what => served,
-        never = tenure_http::wait(&listener, why) => match never {},
+        never = tenure_http::serve_not_ready(&listener, why) => match never {},
     };
     let Ok((served, rotation)) = served else {
         return Ok(());
     };
-    drop(spawn(rotation.follow()));
+    drop(spawn(rotation.watch_key_file()));
     let (config, dialer) = (served.config.clone(), served.dialer.clone());
-    drop(spawn(catch_up::show(
+    drop(spawn(catch_up::show_progress(
         config,
         dialer,
         served.registry.clone(),

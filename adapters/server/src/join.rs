@@ -6,7 +6,7 @@
 
 use crate::security::ServerTls;
 use crate::settings::{Join, JoinCredential};
-use crate::token_key::{self, text_in};
+use crate::token_key::{self, read_secret_file};
 use serde_json::Value;
 use std::io;
 use std::net::SocketAddr;
@@ -14,18 +14,18 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tenure_core::base::ids::NodeId;
 use tenure_core::base::level::Level;
-use tenure_core::base::values::{Invitation, bare};
+use tenure_core::base::values::{Invitation, trim_pasted};
 use tenure_core::config::{ConfigRelation, Member, SharedConfig};
 use tenure_core::node::Secrets;
-use tenure_http::client::{HttpRequest, ask_there};
+use tenure_http::client::{HttpRequest, send_to_address};
 use tenure_rt::clock;
 use tenure_rt::net::{Dialer, resolve_all};
-use tenure_rt::tls::{IssueError, OperatorCerts, is_foreign};
+use tenure_rt::tls::{IssueError, OperatorCerts, is_other_cluster};
 
 /// How long to look for a member that answers.
-const PATIENCE: Duration = Duration::from_secs(30);
+const JOIN_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long one member may take to answer. The join is a change in the log.
-const ANSWER_PATIENCE: Duration = Duration::from_secs(12);
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(12);
 /// The pause after all members were asked. It doubles up to `BACKOFF_MAX`.
 const BACKOFF_MIN: Duration = Duration::from_millis(50);
 const BACKOFF_MAX: Duration = Duration::from_secs(2);
@@ -60,7 +60,7 @@ pub enum JoinError {
     #[error("{0} does not let this server join: {1}")]
     Refused(SocketAddr, String),
     /// No member answered in time, or no operator approved the server. The text is the last error.
-    #[error("this server could not join within {PATIENCE:?}; the last error: {0}")]
+    #[error("this server could not join within {JOIN_TIMEOUT:?}; the last error: {0}")]
     NoAnswer(String),
 }
 
@@ -86,10 +86,10 @@ pub(crate) async fn join(
     ours: Option<&Secrets>,
     requires_keys: bool,
 ) -> Result<JoinResponse, JoinError> {
-    let proof = proof(how.proof.as_ref().ok_or(JoinError::Unproved)?)?;
+    let proof = credential_field(how.proof.as_ref().ok_or(JoinError::Unproved)?)?;
     let dialer = match ours {
         Some(secrets) => ServerTls::new(secrets, member, requires_keys, OperatorCerts::default())?
-            .requiring_keys(requires_keys)
+            .with_keys_required(requires_keys)
             .dialer(),
         None if proof.0 == "secret" => {
             let authority = proof.1.get(32..).unwrap_or_default();
@@ -97,7 +97,7 @@ pub(crate) async fn join(
         }
         None => return Err(JoinError::NoKey),
     };
-    let key_id = ours.map(token_key::id);
+    let key_id = ours.map(token_key::key_id);
     let level = Level::LATEST.get().to_string();
     let form = [
         (proof.0, proof.1.as_str()),
@@ -112,10 +112,10 @@ pub(crate) async fn join(
         form: &form,
         ..HttpRequest::get("/v1/members:join")
     };
-    let until = clock::now().plus(PATIENCE);
+    let until = clock::now().plus(JOIN_TIMEOUT);
     let mut backoff = BACKOFF_MIN;
     loop {
-        let last = match ask_all(&dialer, how, &ask, key_id.as_deref()).await? {
+        let last = match try_all_addresses(&dialer, how, &ask, key_id.as_deref()).await? {
             Ok(joined) if ours.is_some() || joined.token_key.is_some() => return Ok(joined),
             Ok(JoinResponse { waits: false, .. }) => return Err(JoinError::NoKey),
             Ok(JoinResponse { node, .. }) => {
@@ -132,10 +132,10 @@ pub(crate) async fn join(
     }
 }
 
-fn proof(proof: &JoinCredential) -> Result<(&'static str, String), JoinError> {
+fn credential_field(proof: &JoinCredential) -> Result<(&'static str, String), JoinError> {
     match proof {
         JoinCredential::Id(id) => Ok(("id", id.to_string())),
-        JoinCredential::TokenFile(path) => Ok(("secret", invitation(path)?)),
+        JoinCredential::TokenFile(path) => Ok(("secret", read_invitation(path)?)),
         JoinCredential::Invitation(invitation) => Ok(("secret", invitation.digits().to_owned())),
     }
 }
@@ -145,9 +145,9 @@ fn proof(proof: &JoinCredential) -> Result<(&'static str, String), JoinError> {
 /// # Errors
 ///
 /// The file cannot be read, or has other content.
-pub fn invitation(path: &Path) -> Result<String, JoinError> {
-    let secret = text_in(path).and_then(|text| {
-        let secret = bare(&text);
+pub fn read_invitation(path: &Path) -> Result<String, JoinError> {
+    let secret = read_secret_file(path).and_then(|text| {
+        let secret = trim_pasted(&text);
         let what = match secret.is_empty() {
             true => "it is empty: write the output of `tenure member invite` into it",
             false => {
@@ -161,7 +161,7 @@ pub fn invitation(path: &Path) -> Result<String, JoinError> {
 }
 
 /// Asks each address of each name once. The inner error is the last one, if all were temporary.
-async fn ask_all(
+async fn try_all_addresses(
     dialer: &Dialer,
     how: &Join,
     ask: &HttpRequest<'_>,
@@ -178,20 +178,20 @@ async fn ask_all(
         };
         for address in addresses {
             if let Some(ours) = key_id {
-                let theirs = token_key::id_at(dialer, address, name).await;
+                let theirs = token_key::fetch_key_id(dialer, address, name).await;
                 if theirs.is_some_and(|theirs| theirs != ours) {
                     return Err(JoinError::OtherKey(address));
                 }
             }
-            let answer = ask_one(dialer, (address, name), ask);
-            let answer = clock::timeout(ANSWER_PATIENCE, answer);
+            let answer = send_join_request(dialer, (address, name), ask);
+            let answer = clock::timeout(ANSWER_TIMEOUT, answer);
             last = match answer.await {
-                Some(Ok((200, body))) => match read(&body) {
+                Some(Ok((200, body))) => match parse_response(&body) {
                     Some(joined) => return Ok(Ok(joined)),
                     None => format!("{address}: invalid answer"),
                 },
-                Some(Ok((status, problem))) => refused(address, status, &problem)?,
-                Some(Err(error)) if is_foreign(&error) && key_id.is_some() => {
+                Some(Ok((status, problem))) => classify_refusal(address, status, &problem)?,
+                Some(Err(error)) if is_other_cluster(&error) && key_id.is_some() => {
                     return Err(JoinError::OtherKey(address));
                 }
                 Some(Err(error)) => format!("{address}: {error}"),
@@ -204,15 +204,15 @@ async fn ask_all(
 
 /// Asks one server. The programs of levels 1 and 2 refuse the last field, `level`, and are asked
 /// again without it.
-async fn ask_one(
+async fn send_join_request(
     dialer: &Dialer,
     at: (SocketAddr, &str),
     ask: &HttpRequest<'_>,
 ) -> io::Result<(u16, Value)> {
-    let (status, body) = ask_there(dialer, at, ask).await?;
+    let (status, body) = send_to_address(dialer, at, ask).await?;
     match ask.form.split_last() {
         Some(((last, _), form)) if body["code"] == "unknown-field" && body["field"] == *last => {
-            ask_there(dialer, at, &HttpRequest { form, ..*ask }).await
+            send_to_address(dialer, at, &HttpRequest { form, ..*ask }).await
         }
         _ => Ok((status, body)),
     }
@@ -220,7 +220,11 @@ async fn ask_one(
 
 /// Returns the text of an error if another member may answer differently, or if it is temporary.
 /// Any other refusal is final.
-fn refused(address: SocketAddr, status: u16, problem: &Value) -> Result<String, JoinError> {
+fn classify_refusal(
+    address: SocketAddr,
+    status: u16,
+    problem: &Value,
+) -> Result<String, JoinError> {
     let said = |field: &str| problem[field].as_str().unwrap_or_default();
     let why = format!("{} ({})", said("detail"), said("code"));
     match status {
@@ -230,11 +234,11 @@ fn refused(address: SocketAddr, status: u16, problem: &Value) -> Result<String, 
 }
 
 /// Parses the cluster's answer, and checks that it is consistent.
-fn read(body: &Value) -> Option<JoinResponse> {
-    let shared = |field: &str| SharedConfig::parse(&bytes(body[field].as_str()?)?).ok();
+fn parse_response(body: &Value) -> Option<JoinResponse> {
+    let shared = |field: &str| SharedConfig::parse(&decode_hex(body[field].as_str()?)?).ok();
     let (genesis, config) = (shared("genesis")?, shared("config")?);
     let node = NodeId::new(body["id"].as_u64()?);
-    let is_later = config.relation_of(genesis.mark()) == ConfigRelation::Behind;
+    let is_later = config.relation_of(genesis.version()) == ConfigRelation::Behind;
     let is_one = config.cluster() == genesis.cluster() && config.member(node).is_some();
     let token_key = body["token_key"].as_str();
     (is_later && is_one).then_some(JoinResponse {
@@ -246,8 +250,7 @@ fn read(body: &Value) -> Option<JoinResponse> {
     })
 }
 
-/// Decodes hex digits.
-fn bytes(hex: &str) -> Option<Vec<u8>> {
+fn decode_hex(hex: &str) -> Option<Vec<u8>> {
     let digits = hex.as_bytes().chunks(2);
     let byte = |two: &[u8]| u8::from_str_radix(std::str::from_utf8(two).ok()?, 16).ok();
     digits.map(byte).collect()
@@ -255,7 +258,7 @@ fn bytes(hex: &str) -> Option<Vec<u8>> {
 
 #[cfg(test)]
 mod tests {
-    use super::{JoinError, bytes, read, refused};
+    use super::{JoinError, classify_refusal, decode_hex, parse_response};
     use serde_json::json;
     use tenure_core::base::ids::{ClusterId, NodeId, Slot};
     use tenure_core::base::time::ClusterTime;
@@ -269,7 +272,7 @@ mod tests {
         }
     }
 
-    fn hex(shared: &SharedConfig) -> String {
+    fn config_hex(shared: &SharedConfig) -> String {
         let bytes = shared.encode();
         bytes.iter().map(|byte| format!("{byte:02x}")).collect()
     }
@@ -282,36 +285,43 @@ mod tests {
         };
         let begun = genesis(1);
         let add = Change::Add(member(2));
-        let at = begun.mark().change;
+        let at = begun.version().change;
         let now = begun.apply(Slot::new(7), ClusterTime::ZERO, "", at, &add);
-        let now = hex(&now.expect("it fits"));
+        let now = config_hex(&now.expect("it fits"));
         let answer = |id: u64, genesis: &SharedConfig, now: &str| {
-            let body = json!({"id": id, "genesis": hex(genesis), "config": now});
-            read(&body).map(|joined| joined.node)
+            let body = json!({"id": id, "genesis": config_hex(genesis), "config": now});
+            parse_response(&body).map(|joined| joined.node)
         };
         assert_eq!(answer(2, &begun, &now), Some(NodeId::new(2)));
         assert_eq!(answer(3, &begun, &now), None, "not the number of a member");
         assert_eq!(answer(2, &genesis(2), &now), None, "two clusters");
         assert_eq!(answer(2, &begun, &now[1..]), None);
-        assert_eq!(answer(1, &begun, &hex(&begun)), None, "no server joined");
+        assert_eq!(
+            answer(1, &begun, &config_hex(&begun)),
+            None,
+            "no server joined"
+        );
     }
 
     #[test]
     fn only_a_refusal_for_good_ends_the_asking() {
         let address = "127.0.0.1:7600".parse().expect("it is an address");
         let problem = json!({"code": "no-quorum", "detail": "no quorum serves"});
-        let said = refused(address, 503, &problem).expect("another one may");
+        let said = classify_refusal(address, 503, &problem).expect("another one may");
         assert_eq!(said, "127.0.0.1:7600: no quorum serves (no-quorum)");
-        assert!(refused(address, 429, &problem).is_ok() && refused(address, 500, &problem).is_ok());
+        assert!(
+            classify_refusal(address, 429, &problem).is_ok()
+                && classify_refusal(address, 500, &problem).is_ok()
+        );
         let problem = json!({"code": "not-invited", "detail": "no server was"});
-        let error = refused(address, 403, &problem).expect_err("it is final");
+        let error = classify_refusal(address, 403, &problem).expect_err("it is final");
         assert!(matches!(error, JoinError::Refused { .. }), "{error}");
     }
 
     #[test]
     fn digits_stand_for_bytes() {
-        assert_eq!(bytes("00ff7f"), Some(vec![0, 255, 127]));
-        assert_eq!(bytes("0g"), None);
-        assert_eq!(bytes("é"), None);
+        assert_eq!(decode_hex("00ff7f"), Some(vec![0, 255, 127]));
+        assert_eq!(decode_hex("0g"), None);
+        assert_eq!(decode_hex("é"), None);
     }
 }

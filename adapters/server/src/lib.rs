@@ -17,7 +17,7 @@ pub mod token_key;
 
 pub use data_dir::open::check_data;
 pub use first_start::OtherClusterError;
-pub use join::{JoinError, invitation};
+pub use join::{JoinError, read_invitation};
 pub use peer_silence::SILENCE_METRIC;
 pub use root_access::{RootAccess, RootError};
 pub use security::cert_folder::{CertFileError, reload_certificates};

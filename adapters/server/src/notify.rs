@@ -46,8 +46,8 @@ impl Notifier {
             running: Some(running),
             ended,
         };
-        if let Some(systemd) = SystemdSocket::of_environment() {
-            notifier.spawn("systemd", |states| systemd.follow(states))?;
+        if let Some(systemd) = SystemdSocket::from_env() {
+            notifier.spawn("systemd", |states| systemd.send_states(states))?;
         }
         Ok(notifier)
     }
@@ -60,7 +60,7 @@ impl Notifier {
     pub fn add_webhook(&self, settings: &Settings) -> Result<(), WebhookError> {
         if let Some(webhook) = &settings.webhook {
             let poster = WebhookPoster::new(webhook, settings.member.clone())?;
-            self.spawn("webhook", |states| poster.follow(states))?;
+            self.spawn("webhook", |states| poster.post_states(states))?;
         }
         Ok(())
     }
@@ -92,7 +92,7 @@ impl Notifier {
 
 impl Drop for Notifier {
     fn drop(&mut self) {
-        self.reporter.stops();
+        self.reporter.on_stopping();
         self.running = None;
         if self.ended.recv_timeout(CLOSE_TIMEOUT) == Err(mpsc::RecvTimeoutError::Timeout) {
             tracing::debug!("the last notification was not delivered in time");

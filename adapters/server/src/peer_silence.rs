@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex};
 use tenure_core::base::ids::NodeId;
 use tenure_core::base::time::HostTime;
 use tenure_core::replica::message::Message;
-use tenure_host::metrics::{VALID, shown_fresh};
+use tenure_host::metrics::{VALID, register_on_scrape};
 use tenure_host::{Peers, PublishedConfig};
 use tenure_rt::{clock, lock};
 use tenure_tcp::Mesh;
@@ -34,8 +34,8 @@ impl TimedMesh {
             pinged_at: Arc::clone(&pinged_at),
         };
         let shown = Mutex::new(Vec::new());
-        shown_fresh(registry, vec![Box::new(gauges.clone())], move || {
-            let (config, mut shown) = (config.now(), lock(&shown));
+        register_on_scrape(registry, vec![Box::new(gauges.clone())], move || {
+            let (config, mut shown) = (config.current(), lock(&shown));
             let members: Vec<NodeId> = config.members().iter().map(|it| it.node).collect();
             // A reset at each scrape would hide the series from a concurrent one.
             if *shown != members {

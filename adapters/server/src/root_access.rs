@@ -63,24 +63,24 @@ impl RootAccess {
                 (settings.data, settings.token_key, Some(settings.member))
             }
             false => {
-                let key = token_key::in_data(path);
+                let key = token_key::path_in_data_dir(path);
                 if token_key::is_missing(&key) {
                     return Err(RootError::NoKey);
                 }
                 (path.to_owned(), TokenKey::Shared(key), None)
             }
         };
-        let authorities = Authorities::of(&token_key::load(&token_key)?)?;
-        let root = LocalCertificate::root(&authorities)?;
+        let authorities = Authorities::from_secrets(&token_key::load(&token_key)?)?;
+        let root = LocalCertificate::for_root(&authorities)?;
         let known = last_config(&data);
         let is_unknown = known.is_none() && own.is_none();
-        let is_denied = |folder: &PathBuf| members_file::is_denied(folder);
+        let is_denied = |folder: &PathBuf| members_file::is_access_denied(folder);
         Ok(Self {
             are_members_denied: is_unknown && data_directories(&data).iter().any(is_denied),
             cluster: known.as_ref().map(SharedConfig::cluster),
-            dialer: Dialer::with(Connector::within(&root), OnLoopback::Either),
+            dialer: Dialer::with(Connector::for_local_cluster(&root), OnLoopback::Either),
             authorities: authorities.ids().iter().map(ToString::to_string).collect(),
-            members: with_own(
+            members: add_local_addresses(
                 known
                     .as_ref()
                     .map_or(&[][..], SharedConfig::members)
@@ -92,7 +92,7 @@ impl RootAccess {
 }
 
 /// Adds the addresses in a server's file, which are newer than the known ones after it has moved.
-fn with_own(mut members: Vec<Member>, own: Option<Member>) -> Vec<Member> {
+fn add_local_addresses(mut members: Vec<Member>, own: Option<Member>) -> Vec<Member> {
     let is_new = |own: &Member| members.iter().all(|known| known.client != own.client);
     let own = own.filter(is_new);
     members.extend(own);
@@ -102,7 +102,9 @@ fn with_own(mut members: Vec<Member>, own: Option<Member>) -> Vec<Member> {
 /// The configuration that a server last knew.
 fn last_config(data: &Path) -> Option<SharedConfig> {
     let folders = data_directories(data);
-    folders.iter().find_map(|folder| members_file::last(folder))
+    folders
+        .iter()
+        .find_map(|folder| members_file::load_config(folder))
 }
 
 /// `data`, and what it contains: several development servers have folders next to their common key.

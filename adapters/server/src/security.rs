@@ -34,15 +34,15 @@ impl ServerTls {
         speaks_tls: bool,
         given: OperatorCerts,
     ) -> Result<Self, IssueError> {
-        let authorities = Authorities::of(secrets)?;
+        let authorities = Authorities::from_secrets(secrets)?;
         let addresses = [&member.http, &member.client, &member.peer];
         let hosts = addresses.map(|address| Address::meant(address).map(|at| at.host().to_owned()));
         // Certificates encode other letters differently, and Tenure's own clients do not check the
         // host name.
         let hosts = hosts.into_iter().flatten().filter(|host| host.is_ascii());
-        let hosts = hosts.chain(given.names()).collect();
+        let hosts = hosts.chain(given.host_names()).collect();
         Ok(Self {
-            server: LocalCertificate::server(&authorities, hosts)?,
+            server: LocalCertificate::for_server(&authorities, hosts)?,
             authorities,
             given,
             speaks_tls,
@@ -52,7 +52,7 @@ impl ServerTls {
 
     /// Whether programs on this machine must prove who they are. Then they may use the HTTP port
     /// without TLS: see [`TlsAcceptor::with_plain_http`].
-    pub(crate) const fn requiring_keys(mut self, requires_keys: bool) -> Self {
+    pub(crate) const fn with_keys_required(mut self, requires_keys: bool) -> Self {
         self.requires_keys = requires_keys;
         self
     }
@@ -72,16 +72,15 @@ impl ServerTls {
             true => OnLoopback::Either,
             false => OnLoopback::Plain,
         };
-        Dialer::with(Connector::within(&self.server), on_loopback)
+        Dialer::with(Connector::for_local_cluster(&self.server), on_loopback)
     }
 
     /// Uses these secrets for new connections. Open connections stay open.
-    pub(crate) fn replace(&self, secrets: &Secrets) -> Result<(), IssueError> {
+    pub(crate) fn replace_secrets(&self, secrets: &Secrets) -> Result<(), IssueError> {
         self.authorities.replace(secrets)
     }
 
-    /// The IDs of the cluster's certificate authorities.
-    pub(crate) fn authorities(&self) -> Vec<String> {
+    pub(crate) fn authority_ids(&self) -> Vec<String> {
         let ids = self.authorities.ids();
         ids.iter().map(ToString::to_string).collect()
     }
@@ -90,19 +89,19 @@ impl ServerTls {
     /// clients recognize the servers by its authority, otherwise by the old one. New API keys name
     /// it, and `/ca.crt` has its certificate.
     pub(crate) fn keyring(&self, secrets: &Secrets, all_sign: bool) -> Keyring {
-        let is_only = secrets.second().is_none();
+        let is_only = secrets.second_key_role().is_none();
         let (named, certificate) = match all_sign {
-            true => (self.authorities.id(), self.authorities.pem()),
-            false => (self.authorities.oldest(), self.authorities.oldest_pem()),
+            true => (self.authorities.signing_id(), self.authorities.pem()),
+            false => (self.authorities.oldest_id(), self.authorities.oldest_pem()),
         };
         let told = || ClusterTlsInfo {
             certificate: certificate.into(),
-            authority: self.authorities.oldest().to_string().into(),
-            token_key: is_only.then(|| token_key::text(secrets).into()),
+            authority: self.authorities.oldest_id().to_string().into(),
+            token_key: is_only.then(|| token_key::to_file_text(secrets).into()),
         };
         let secure = self.speaks_tls.then(told);
         let mut keyring = Keyring::new(secrets, named.to_string().into(), secure);
-        keyring.signer = self.authorities.id().to_string().into();
+        keyring.signer = self.authorities.signing_id().to_string().into();
         keyring
     }
 }
@@ -128,7 +127,7 @@ mod tests {
                 }
             }));
             for requires_keys in [false, true] {
-                let dialer = security.clone().requiring_keys(requires_keys).dialer();
+                let dialer = security.clone().with_keys_required(requires_keys).dialer();
                 assert_eq!(dialer.connect(address).await.is_err(), requires_keys);
             }
         })

@@ -25,7 +25,7 @@ use tenure_core::node::{self, Node, Secrets};
 use tenure_core::replica::record::RecoveredState;
 use tenure_core::wire::peer::PeerHandshake;
 use tenure_disk::{CounterReader, DirectoryOwner, Disk, SnapshotFiles};
-use tenure_host::metrics::shown;
+use tenure_host::metrics::register;
 use tenure_host::{
     Host, HostError, HostOptions, Metrics, NodeSender, PublishedConfig, Status, SyncMode,
 };
@@ -86,24 +86,24 @@ impl Server {
     }
 
     async fn open(settings: &Settings, report: &Reporter) -> Result<Self, StartError> {
-        let [for_natives, for_http] = places(open_file_limit::raise())?;
+        let [for_natives, for_http] = connection_limits(open_file_limit::raise())?;
         // Listen first, so that a second server on the same machine fails before it touches any
         // data.
-        let listening = Listeners::begin(settings).await?;
+        let listening = Listeners::bind(settings).await?;
         let (listening, early, owner) = first_start(settings, listening, report).await?;
         let seed = Seed::new(getrandom::u64().map_err(io::Error::from)?);
-        let (disk, keeper, recovered, restored) = open::open(&settings.data, owner, seed)?;
+        let (disk, keeper, recovered, restored) = open::open_data_dir(&settings.data, owner, seed)?;
         let secrets = token_key::load(&settings.token_key)?;
-        let (listening, security) = listening.secured(early, &secrets, settings)?;
+        let (listening, security) = listening.with_certificate(early, &secrets, settings)?;
 
         let (sender, inbox) = NodeSender::new();
-        let genesis = begun(&disk, settings)?;
+        let genesis = stored_genesis(&disk, settings)?;
         let newest = members_file::load(&settings.data, &genesis);
-        let config = &seen(owner.node, &genesis, newest.as_ref(), &recovered);
-        report.opened(config, &disk, recovered.boot);
-        let contacts = contacts(settings, newest.as_ref());
-        let (handshake, store) = admission(settings, &disk, config, recovered.boot)?;
-        let (publisher, published) = tenure_host::publish(config.clone());
+        let config = &startup_config(owner.node, &genesis, newest.as_ref(), &recovered);
+        report.on_data_opened(config, &disk, recovered.boot);
+        let contacts = known_contacts(settings, newest.as_ref());
+        let (handshake, store) = peer_admission(settings, &disk, config, recovered.boot)?;
+        let (publisher, published) = tenure_host::config_channel(config.clone());
         let level = disk.superblock().map_or(Level::LATEST, |block| block.level);
         publisher.set_stored_level(level);
         let mesh = Mesh::start(
@@ -114,12 +114,12 @@ impl Server {
             listening.peers,
             sender.clone(),
         );
-        let finder = mesh.finder();
-        serve_natives(listening.clients, &published, &sender, for_natives);
-        let keeping = members_file::keep(settings.data.clone(), published.clone());
+        let finder = mesh.discovery_handle();
+        serve_native_clients(listening.clients, &published, &sender, for_natives);
+        let keeping = members_file::persist_configs(settings.data.clone(), published.clone());
         drop(spawn(keeping));
 
-        let (registry, metrics) = registry(settings, &sender, &listening.given);
+        let (registry, metrics) = build_metrics(settings, &sender, &listening.given);
         let mesh = TimedMesh::new(mesh, published.clone(), &registry);
         let (rotation, keyrings) =
             KeyRotation::new(settings, (&secrets, &security), &published, &sender);
@@ -134,21 +134,21 @@ impl Server {
             given: listening.given.clone(),
             registry,
             snapshot_path: snapshot_path(settings.data.clone()),
-            on_readiness: report.on_readiness(),
+            on_readiness: report.readiness_callback(),
         };
         let web = listening.web.serve(served, rotation);
-        check_key(settings, config, (&secrets, &security)).await?;
+        check_key_with_peers(settings, config, (&secrets, &security)).await?;
 
         let is_new = recovered.promised == Ballot::ZERO && recovered.decided == Slot::default();
-        let (origin, now) = (origin(genesis), clock::now());
+        let (origin, now) = (initial_state(genesis), clock::now());
         let node = Node::boot(config, origin, recovered, restored, &secrets, seed, now);
         let node = node.with_stored_level(level);
-        let node = node.knowing(security.authorities());
-        let (counting, log) = (disk.counting(), FileLog::new(disk, keeper));
-        let host = Host::new(node, log, mesh, inbox, options(config, metrics));
-        let host = host.publishing(publisher);
+        let node = node.with_authorities(security.authority_ids());
+        let (counting, log) = (disk.counter_reader(), FileLog::new(disk, keeper));
+        let host = Host::new(node, log, mesh, inbox, host_options(config, metrics));
+        let host = host.with_publisher(publisher);
         find_members(settings, (security.dialer(), finder), host.status(), is_new);
-        report.runs();
+        report.on_listening();
         Ok(Self {
             host,
             sender,
@@ -175,7 +175,7 @@ impl Server {
     }
 
     /// Counts the operations of the disk while the server runs.
-    pub fn counting(&self) -> CounterReader {
+    pub fn disk_counters(&self) -> CounterReader {
         self.counting.clone()
     }
 
@@ -189,7 +189,7 @@ impl Server {
     /// # Errors
     ///
     /// The server must not continue. After `Halt::Role`, start it again at once from
-    /// [`Settings::again`]. This needs a new runtime, because the tasks of this start end with
+    /// [`Settings::for_restart`]. This needs a new runtime, because the tasks of this start end with
     /// their runtime.
     ///
     /// # Panics
@@ -201,13 +201,13 @@ impl Server {
             if let Err(HostError::Superseded(by)) = &ended {
                 first_start::mark_superseded(&self.data, *by);
             }
-            self.web.end().await;
+            self.web.join().await;
             ended
         })
     }
 }
 
-fn options(config: &Config, metrics: Metrics) -> HostOptions {
+fn host_options(config: &Config, metrics: Metrics) -> HostOptions {
     HostOptions {
         me: config.me(),
         sync: SyncMode::Adaptive,
@@ -220,7 +220,7 @@ fn snapshot_path(data: PathBuf) -> SnapshotPath {
 }
 
 /// The initial state of the cluster, for a node without a log.
-fn origin(genesis: SharedConfig) -> node::InitialState {
+fn initial_state(genesis: SharedConfig) -> node::InitialState {
     node::InitialState {
         genesis,
         fence_floor: Fence::floor_at(clock::since_1970()),
@@ -235,39 +235,41 @@ async fn first_start(
     report: &Reporter,
 ) -> Result<(Listeners, Option<ServerTls>, DirectoryOwner), StartError> {
     token_key::make_for_new_cluster(settings)?;
-    let secure = |secrets| listening.security(&secrets, settings);
-    let early = first_start::known_key(settings)?.map(secure).transpose()?;
+    let secure = |secrets| listening.build_tls(&secrets, settings);
+    let early = first_start::existing_token_key(settings)?
+        .map(secure)
+        .transpose()?;
     let listening = match early.is_some() || !listening.has_tls {
-        true => listening.greeting(early.as_ref()),
+        true => listening.start_accepting(early.as_ref()),
         false => listening,
     };
     let dialer = early.as_ref().map_or(Dialer::PLAIN, ServerTls::dialer);
-    let founds = report.founds(listening.web.waits().subscribe());
+    let founds = report.report_bootstrap_waits(listening.web.wait_reason().subscribe());
     let owner = select! { biased;
-        owner = first_start::owner(settings, listening.lobby(dialer)) => owner?,
+        owner = first_start::determine_owner(settings, listening.bootstrap_listeners(dialer)) => owner?,
         never = founds => match never {},
     };
-    report.reads();
+    report.on_reading_data();
     Ok((listening, early, owner))
 }
 
 /// Divides the allowed number of open files into places for native and HTTP clients.
-fn places(allowed: usize) -> Result<[ConnectionLimit; 2], StartError> {
+fn connection_limits(allowed: usize) -> Result<[ConnectionLimit; 2], StartError> {
     match allowed.saturating_sub(OWN_DESCRIPTORS) {
         0 | 1 => Err(StartError::Descriptors(allowed)),
-        most => Ok(ConnectionLimit::of_two(most.min(CLIENTS_MAX))),
+        most => Ok(ConnectionLimit::for_two_protocols(most.min(CLIENTS_MAX))),
     }
 }
 
 /// Serves native clients, if this server takes any. Otherwise this closes the port, so that clients
 /// do not try it in vain.
-fn serve_natives(
+fn serve_native_clients(
     listener: Listener,
     config: &PublishedConfig,
     sender: &NodeSender,
     places: ConnectionLimit,
 ) {
-    if config.now().takes_clients() {
+    if config.current().takes_clients() {
         let serving = native::serve(listener, config.clone(), sender.clone(), places);
         drop(spawn(serving));
     }
@@ -275,29 +277,29 @@ fn serve_natives(
 
 /// Compares the token keys with those of the other servers. They can ask this server for its own at
 /// the same time, because HTTP is served already, but no client gets an answer before the node runs.
-async fn check_key(
+async fn check_key_with_peers(
     settings: &Settings,
     config: &Config,
     (secrets, security): (&Secrets, &ServerTls),
 ) -> Result<(), StartError> {
-    if key_rotation::missed_steps(config, secrets, &security.dialer()).await {
+    if key_rotation::has_missed_steps(config, secrets, &security.dialer()).await {
         return Err(StartError::OldKey(settings.token_key.path().to_owned()));
     }
     Ok(())
 }
 
 /// The metrics for Prometheus, including those that the host measures.
-fn registry(
+fn build_metrics(
     settings: &Settings,
     sender: &NodeSender,
     given: &OperatorCerts,
 ) -> (Registry, Metrics) {
     let registry = Registry::new();
-    disk_usage::show(&registry, settings.data.clone());
-    shown(&registry, Ok(stderr_writer::LEFT_OUT.clone()));
-    shown(&registry, Ok(notify::POSTED.clone()));
-    cert_folder::show_end(&registry, given.clone());
-    sender.refused().show(&registry);
+    disk_usage::register_metrics(&registry, settings.data.clone());
+    register(&registry, Ok(stderr_writer::LEFT_OUT.clone()));
+    register(&registry, Ok(notify::POSTED.clone()));
+    cert_folder::register_expiry_metric(&registry, given.clone());
+    sender.refused_connections().register(&registry);
     let metrics = Metrics::new(&registry);
     (registry, metrics)
 }
@@ -320,7 +322,7 @@ fn find_members(
             )));
         }
         let at = (dialer, addresses.clone());
-        drop(spawn(discovery::members(at, finder, status)));
+        drop(spawn(discovery::discover_members(at, finder, status)));
     }
 }
 
@@ -337,11 +339,12 @@ struct Listeners {
 }
 
 impl Listeners {
-    async fn begin(settings: &Settings) -> Result<Self, StartError> {
+    async fn bind(settings: &Settings) -> Result<Self, StartError> {
         let member = &settings.member;
-        let peers = find_own("peers", &member.peer, settings.bind).await?;
-        let clients = find_own("native clients", &member.client, settings.bind).await?;
-        let http = find_own("HTTP", &member.http, settings.bind).await?;
+        let peers = resolve_listen_address("peers", &member.peer, settings.bind).await?;
+        let clients =
+            resolve_listen_address("native clients", &member.client, settings.bind).await?;
+        let http = resolve_listen_address("HTTP", &member.http, settings.bind).await?;
         let found = [peers, clients, http];
         let remote = found.iter().filter(|(_, at)| !is_local(*at)).count();
         if remote != 0 && remote != found.len() {
@@ -365,49 +368,49 @@ impl Listeners {
     }
 
     /// Accepts connections from now on, with TLS if this server uses it.
-    fn greeting(self, security: Option<&ServerTls>) -> Self {
+    fn start_accepting(self, security: Option<&ServerTls>) -> Self {
         let acceptor = |port| security.and_then(|security| security.acceptor(port));
         Self {
             peers: self.peers.with_tls(acceptor(Port::Peers)),
             clients: self.clients.with_tls(acceptor(Port::Clients)),
-            web: self.web.greeting(acceptor(Port::Http)),
+            web: self.web.start_accepting(acceptor(Port::Http)),
             ..self
         }
     }
 
     /// Adds the server's certificate to the listeners. It is derived from the token key, which may
     /// have changed since `early` was.
-    fn secured(
+    fn with_certificate(
         self,
         early: Option<ServerTls>,
         secrets: &Secrets,
         settings: &Settings,
     ) -> Result<(Self, ServerTls), StartError> {
         let security = match early {
-            Some(early) => early.replace(secrets).map(|()| early)?,
-            None => self.security(secrets, settings)?,
+            Some(early) => early.replace_secrets(secrets).map(|()| early)?,
+            None => self.build_tls(secrets, settings)?,
         };
-        Ok((self.greeting(Some(&security)), security))
+        Ok((self.start_accepting(Some(&security)), security))
     }
 
-    fn security(&self, secrets: &Secrets, settings: &Settings) -> Result<ServerTls, IssueError> {
+    fn build_tls(&self, secrets: &Secrets, settings: &Settings) -> Result<ServerTls, IssueError> {
         let security = ServerTls::new(secrets, &settings.member, self.has_tls, self.given.clone())?;
-        Ok(security.requiring_keys(settings.require_keys))
+        Ok(security.with_keys_required(settings.require_keys))
     }
 
-    const fn lobby(&self, dialer: Dialer) -> BootstrapListeners<'_> {
+    const fn bootstrap_listeners(&self, dialer: Dialer) -> BootstrapListeners<'_> {
         BootstrapListeners {
             for_peers: &self.peers,
             for_clients: &self.clients,
             dialer,
-            waits: self.web.waits(),
+            waits: self.web.wait_reason(),
         }
     }
 }
 
 /// The purpose `what`, with the address at which this server must listen so that others reach it at
 /// `address`.
-async fn find_own(
+async fn resolve_listen_address(
     what: &'static str,
     address: &str,
     bind: Option<IpAddr>,
@@ -448,7 +451,7 @@ async fn listen<T, F: Future<Output = io::Result<T>>>(
 
 /// The configuration that `me` knows before it has read its log again. The log of a new member does
 /// not contain the current members yet.
-fn seen(
+fn startup_config(
     me: NodeId,
     genesis: &SharedConfig,
     newest: Option<&SharedConfig>,
@@ -456,11 +459,11 @@ fn seen(
 ) -> Config {
     let membership = recovered.membership.clone();
     let membership = membership.unwrap_or_else(|| genesis.membership());
-    Config::seen_by(me, newest.unwrap_or(genesis).clone(), membership)
+    Config::with_membership(me, newest.unwrap_or(genesis).clone(), membership)
 }
 
 /// Admits peers. A peer that was admitted earlier must still have the same data directory.
-fn admission(
+fn peer_admission(
     settings: &Settings,
     disk: &Disk,
     config: &Config,
@@ -470,16 +473,20 @@ fn admission(
     let (own, data) = (own.unwrap_or_default(), settings.data.clone());
     let mut handshake = PeerHandshake::new(config.clone(), own.incarnation, boot);
     for (node, incarnation) in members_file::open_peers(&data, own, true)? {
-        handshake.remember(node, incarnation, Boot::new(0));
+        handshake.restore_incarnation(node, incarnation, Boot::new(0));
     }
-    let store: StorePeers = Box::new(move |peers| members_file::save_with_own(&data, own, peers));
+    let store: StorePeers =
+        Box::new(move |peers| members_file::save_peers_with_self(&data, own, peers));
     Ok((handshake, store))
 }
 
 /// Addresses of the other members: those of the file, which may be newer than the log, and the
 /// latest known ones.
-fn contacts(settings: &Settings, newest: Option<&SharedConfig>) -> Contacts {
-    let listed = settings.origin.listed().map_or(&[][..], Config::members);
+fn known_contacts(settings: &Settings, newest: Option<&SharedConfig>) -> Contacts {
+    let listed = settings
+        .origin
+        .listed_members()
+        .map_or(&[][..], Config::members);
     let known = newest.map_or(&[][..], SharedConfig::members);
     let mut contacts = Contacts::default();
     for member in listed.iter().chain(known) {
@@ -490,7 +497,7 @@ fn contacts(settings: &Settings, newest: Option<&SharedConfig>) -> Contacts {
 
 /// The first configuration of the cluster from the data directory. It takes precedence over the
 /// file, which may have been edited since (rule 36).
-fn begun(disk: &Disk, settings: &Settings) -> Result<SharedConfig, StartError> {
+fn stored_genesis(disk: &Disk, settings: &Settings) -> Result<SharedConfig, StartError> {
     let superblock = disk.superblock();
     let bytes = superblock.as_ref().map_or(&[][..], |block| &block.config);
     let invalid = |error| StartError::Config(settings.data.clone(), error);
@@ -499,7 +506,7 @@ fn begun(disk: &Disk, settings: &Settings) -> Result<SharedConfig, StartError> {
         let members = shared.members().iter();
         members.map(|member| member.node).collect()
     };
-    if let Some(config) = settings.origin.listed()
+    if let Some(config) = settings.origin.listed_members()
         && nodes(&genesis) != nodes(config.shared())
     {
         tracing::warn!(

@@ -22,9 +22,9 @@ use std::fmt::Display;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
-use tenure_core::base::hash::{hash64, hash64_after};
+use tenure_core::base::hash::{hash64, hash64_seeded};
 use tenure_core::base::ids::{ClusterId, NodeId};
-use tenure_core::base::values::{self, Address, PathError, bare, check_path};
+use tenure_core::base::values::{self, Address, PathError, check_path, trim_pasted};
 use tenure_core::config::{Config, Member};
 
 mod cluster_source;
@@ -33,7 +33,7 @@ mod toml_hint;
 mod webhook;
 
 pub use cluster_source::{ClusterSource, Join, JoinCredential, TokenKey};
-pub use host_names::host_name;
+pub use host_names::parse_host_name;
 pub use webhook::Webhook;
 
 /// The default HTTP port of a development server. The port for native clients is one higher, and
@@ -43,7 +43,7 @@ pub const DEV_PORT: u16 = 7600;
 const DEV_STRIDE: u16 = 10;
 
 /// The default interval at which the files of certificates and of the token key are read.
-const LOOK_EVERY: Duration = Duration::from_secs(10);
+const RELOAD_EVERY: Duration = Duration::from_secs(10);
 
 /// Why a configuration cannot be used. The text fits in one line, and names the place.
 #[derive(Debug, thiserror::Error)]
@@ -130,7 +130,7 @@ impl Settings {
     /// The file is missing or invalid.
     pub fn load(path: &Path) -> Result<Self, SettingsError> {
         let bytes = std::fs::read(path).map_err(|error| SettingsError::new(path, error))?;
-        let text = values::text(&bytes).map_err(|error| SettingsError::new(path, error))?;
+        let text = values::decode_text(&bytes).map_err(|error| SettingsError::new(path, error))?;
         Self::parse(text, path)
     }
 
@@ -143,7 +143,7 @@ impl Settings {
     pub fn parse(text: &str, path: &Path) -> Result<Self, SettingsError> {
         let file: SettingsFile =
             toml::from_str(text).map_err(|error| parse_error(&error, text, path))?;
-        let settings = file.settings(path.parent().unwrap_or(Path::new(".")));
+        let settings = file.to_settings(path.parent().unwrap_or(Path::new(".")));
         settings.map_err(|what| SettingsError::new(path, what))
     }
 
@@ -164,7 +164,7 @@ impl Settings {
             require_keys: false,
             certificates: None,
             names: Vec::new(),
-            look_every: LOOK_EVERY,
+            look_every: RELOAD_EVERY,
             webhook: None,
         }
     }
@@ -235,7 +235,7 @@ impl Settings {
     /// # Errors
     ///
     /// The address is not suitable. The text says why.
-    pub fn at(
+    pub fn from_address(
         (listen, advertise): (&Address, Option<&str>),
         origin: ClusterSource,
         data: PathBuf,
@@ -299,11 +299,11 @@ impl Settings {
             }
         });
         let me = NodeId::new(id.into());
-        let config = Config::new(cluster_id("dev"), me, members.collect());
-        let own = || TokenKey::own(data);
+        let config = Config::new(cluster_id_from_name("dev"), me, members.collect());
+        let own = || TokenKey::in_data_dir(data);
         let shared = |path: &Path| TokenKey::Shared(path.to_owned());
         let config = config.expect("one to nine members, and this is one of them");
-        let (member, token_key) = (own_line(&config), token_key.map_or_else(own, shared));
+        let (member, token_key) = (local_member(&config), token_key.map_or_else(own, shared));
         Self::new(
             ClusterSource::Dev(config.into()),
             member,
@@ -314,7 +314,7 @@ impl Settings {
 
     /// The settings for the next start of this server, which has data by then.
     #[must_use]
-    pub fn again(self) -> Self {
+    pub fn for_restart(self) -> Self {
         let origin = match self.origin {
             ClusterSource::Listed(_) | ClusterSource::Dev(_) | ClusterSource::Join(_) => {
                 self.origin
@@ -328,7 +328,7 @@ impl Settings {
 }
 
 /// The entry of this server in the list of members.
-fn own_line(config: &Config) -> Member {
+fn local_member(config: &Config) -> Member {
     let mut members = config.members().iter();
     let own = members.find(|member| member.node == config.me());
     own.expect("a configuration holds its own server").clone()
@@ -336,15 +336,15 @@ fn own_line(config: &Config) -> Member {
 
 impl SettingsFile {
     /// Checks the fields. Relative paths start at `folder`.
-    fn settings(&self, folder: &Path) -> Result<Settings, String> {
-        let (origin, member) = self.origin(folder)?;
-        let data = beside(folder, "data", &self.data)?;
+    fn to_settings(&self, folder: &Path) -> Result<Settings, String> {
+        let (origin, member) = self.cluster_source(folder)?;
+        let data = resolve_path_field(folder, "data", &self.data)?;
         if data.is_file() {
             let data = data.display();
             return Err(format!("`data`: {data} is a file, not a directory"));
         }
         let token_key = match (&self.token_key, &origin) {
-            (Some(file), _) => TokenKey::Shared(beside(folder, "token_key", file)?),
+            (Some(file), _) => TokenKey::Shared(resolve_path_field(folder, "token_key", file)?),
             (None, ClusterSource::Listed(config)) if config.members().len() > 1 => {
                 let message = "several members need one `token_key` file, the same for all of \
                                them: create it with `tenure token-key FILE`";
@@ -356,32 +356,32 @@ impl SettingsFile {
             {
                 return Err(JoinError::NoKey.to_string());
             }
-            (None, _) => TokenKey::own(&data),
+            (None, _) => TokenKey::in_data_dir(&data),
         };
         let mut settings = Settings::new(origin, member, data, token_key);
         if let Some(text) = &self.bind {
             let no_ip = |_| format!("`bind = \"{text}\"` is not an IP address");
-            settings.bind = Some(bare(text).parse().map_err(no_ip)?);
+            settings.bind = Some(trim_pasted(text).parse().map_err(no_ip)?);
         }
         check_reachable(&settings.member, settings.bind)?;
         settings.require_keys = self.require_keys.unwrap_or_default();
         if let Some(tls) = &self.tls {
-            settings.certificates = Some(beside(folder, "tls", tls)?);
+            settings.certificates = Some(resolve_path_field(folder, "tls", tls)?);
         }
         for name in self.names.iter().flatten() {
-            let host = host_name(name).map_err(|why| format!("`names`: {name:?}: {why}"))?;
+            let host = parse_host_name(name).map_err(|why| format!("`names`: {name:?}: {why}"))?;
             settings.names.push(host);
         }
-        let webhook = self.notify.as_ref().map(|notify| notify.check(folder));
+        let webhook = self.notify.as_ref().map(|notify| notify.to_webhook(folder));
         settings.webhook = webhook.transpose()?;
         Ok(settings)
     }
 
-    fn origin(&self, folder: &Path) -> Result<(ClusterSource, Member), String> {
+    fn cluster_source(&self, folder: &Path) -> Result<(ClusterSource, Member), String> {
         match (&self.members, &self.listen, &self.join) {
             (Some(members), None, None) => {
-                let config = self.config(members, folder)?;
-                let member = own_line(&config);
+                let config = self.listed_config(members, folder)?;
+                let member = local_member(&config);
                 Ok((ClusterSource::Listed(Box::new(config)), member))
             }
             (None, Some(listen), join) => {
@@ -390,8 +390,8 @@ impl SettingsFile {
                                    gets them from the cluster that it joins";
                     return Err(message.into());
                 }
-                let member = listen.member(NodeId::new(0), "listen")?;
-                let join = join.as_ref().map(|join| join.check(folder)).transpose()?;
+                let member = listen.to_member(NodeId::new(0), "listen")?;
+                let join = join.as_ref().map(|join| join.to_join(folder)).transpose()?;
                 Ok((join.map_or(ClusterSource::Remembered, ClusterSource::Join), member))
             }
             (None, None, _) => Err("`[listen]` is missing: the addresses of this server; or list all `[members]` of a new cluster".into()),
@@ -399,7 +399,11 @@ impl SettingsFile {
         }
     }
 
-    fn config(&self, listed: &BTreeMap<String, Listed>, folder: &Path) -> Result<Config, String> {
+    fn listed_config(
+        &self,
+        listed: &BTreeMap<String, Listed>,
+        folder: &Path,
+    ) -> Result<Config, String> {
         let missing = |word| format!("`{word}` is missing");
         let cluster = self.cluster.as_deref().ok_or_else(|| missing("cluster"))?;
         let id = self.id.ok_or_else(|| missing("id"))?;
@@ -407,7 +411,8 @@ impl SettingsFile {
             return Err("`cluster` is empty: give it a name".into());
         }
         // Earlier versions accepted this name, and the clusters that have it must still start.
-        let is_new = || beside(folder, "data", &self.data).is_ok_and(|data| !data.exists());
+        let is_new =
+            || resolve_path_field(folder, "data", &self.data).is_ok_and(|data| !data.exists());
         if cluster.trim() != cluster && is_new() {
             let message = "`cluster` begins or ends with a space, which would make it the name of another cluster: remove the space";
             return Err(message.into());
@@ -420,28 +425,28 @@ impl SettingsFile {
                 ));
             };
             let place = format!("member {id}");
-            members.push(listed.member(NodeId::new(number), &place)?);
+            members.push(listed.to_member(NodeId::new(number), &place)?);
         }
         let mut peers = BTreeSet::new();
         if let Some(twice) = members.iter().find(|member| !peers.insert(&member.peer)) {
             return Err(format!("two members have `peer = \"{}\"`", twice.peer));
         }
-        let config = Config::new(cluster_id(cluster), NodeId::new(id), members);
+        let config = Config::new(cluster_id_from_name(cluster), NodeId::new(id), members);
         config.map_err(|error| error.to_string())
     }
 }
 
 impl JoinFile {
-    fn check(&self, folder: &Path) -> Result<Join, String> {
+    fn to_join(&self, folder: &Path) -> Result<Join, String> {
         if self.addresses.is_empty() {
             let message = "join: `addresses` is empty: add the HTTP address of a member";
             return Err(message.into());
         }
         for address in &self.addresses {
-            address_in("join", "addresses", address)?;
+            parse_address_field("join", "addresses", address)?;
         }
         let proof = match (&self.token_file, self.id) {
-            (Some(file), None) => Some(JoinCredential::TokenFile(beside(
+            (Some(file), None) => Some(JoinCredential::TokenFile(resolve_path_field(
                 folder,
                 "token_file",
                 file,
@@ -462,8 +467,8 @@ impl JoinFile {
 }
 
 impl Listed {
-    fn member(&self, node: NodeId, place: &str) -> Result<Member, String> {
-        self.check(place)?;
+    fn to_member(&self, node: NodeId, place: &str) -> Result<Member, String> {
+        self.check_addresses(place)?;
         Ok(Member {
             node,
             peer: self.peer.clone(),
@@ -477,7 +482,7 @@ impl Listed {
     /// Checks that every address has a host and a port. Host names are not resolved here. A server
     /// resolves its own when it listens, and others when it connects. So an unknown name of another
     /// member stops no server.
-    fn check(&self, place: &str) -> Result<(), String> {
+    fn check_addresses(&self, place: &str) -> Result<(), String> {
         let addresses = [
             ("peer", &self.peer),
             ("client", &self.client),
@@ -485,7 +490,7 @@ impl Listed {
         ];
         let mut seen: Vec<(&str, Address)> = Vec::new();
         for (name, text) in addresses {
-            let address = address_in(place, name, text)?;
+            let address = parse_address_field(place, name, text)?;
             if let Some((other, _)) = seen.iter().find(|(_, other)| *other == address) {
                 return Err(format!(
                     "{place}: `{other}` and `{name}` are both {address}"
@@ -517,7 +522,7 @@ fn check_reachable(member: &Member, bind: Option<IpAddr>) -> Result<(), String> 
 }
 
 /// Reads the address in the field `name` of the part `place` of the file.
-fn address_in(place: &str, name: &str, text: &str) -> Result<Address, String> {
+fn parse_address_field(place: &str, name: &str, text: &str) -> Result<Address, String> {
     Address::parse(text).map_err(|error| {
         let what = format!("`{name} = \"{text}\"` is not an address such as \"127.0.0.1:7600\"");
         format!("{place}: {what}: {error}")
@@ -525,8 +530,8 @@ fn address_in(place: &str, name: &str, text: &str) -> Result<Address, String> {
 }
 
 /// The path in the field `name` of the file. A relative one starts at the file's `folder`.
-fn beside(folder: &Path, name: &str, written: &Path) -> Result<PathBuf, String> {
-    path_in(folder, written).map_err(|error| match error {
+fn resolve_path_field(folder: &Path, name: &str, written: &Path) -> Result<PathBuf, String> {
+    resolve_path(folder, written).map_err(|error| match error {
         PathError::Secret => format!("`{name}`: {error}"),
         _ => format!("`{name} = \"{}\"`: {error}", written.display()),
     })
@@ -537,7 +542,7 @@ fn beside(folder: &Path, name: &str, written: &Path) -> Result<PathBuf, String> 
 /// # Errors
 ///
 /// The path is probably a mistake, and does not exist.
-pub fn path_in(folder: &Path, written: &Path) -> Result<PathBuf, PathError> {
+pub fn resolve_path(folder: &Path, written: &Path) -> Result<PathBuf, PathError> {
     let path = folder.join(written);
     match written.to_str().map_or(Ok(()), check_path) {
         Err(error @ (PathError::Empty | PathError::Secret)) => Err(error),
@@ -549,9 +554,9 @@ pub fn path_in(folder: &Path, written: &Path) -> Result<PathBuf, PathError> {
 
 /// Computes the ID of a cluster from its name, since people would make mistakes when they copy 32
 /// digits.
-fn cluster_id(name: &str) -> ClusterId {
+fn cluster_id_from_name(name: &str) -> ClusterId {
     let low = hash64(name.as_bytes());
-    let high = hash64_after(low, name.as_bytes());
+    let high = hash64_seeded(low, name.as_bytes());
     let both = (u128::from(high) << 64) | u128::from(low);
     ClusterId(both.to_be_bytes())
 }
@@ -563,7 +568,7 @@ fn parse_error(error: &toml::de::Error, text: &str, path: &Path) -> SettingsErro
     if let Some(at) = message.find("expected a table `[notify]`") {
         message.drain(..at); // the value, a URL that may have a secret
     }
-    if let Some(hint) = toml_hint::of(&message, text, start) {
+    if let Some(hint) = toml_hint::suggest_correction(&message, text, start) {
         message += &format!("; {hint}");
     }
     let line = before.matches('\n').count() + 1;

@@ -18,16 +18,16 @@ use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, PermissionsExt as
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tenure_core::base::token::from_hex;
-use tenure_core::base::values::{self, bare};
+use tenure_core::base::values::{self, trim_pasted};
 use tenure_core::node::{SecondKeyRole, Secrets};
 use tenure_disk::{Disk, FILE_MODE, create_private_folder};
-use tenure_http::client::{HttpRequest, ask_there};
+use tenure_http::client::{HttpRequest, send_to_address};
 use tenure_rt::clock;
 use tenure_rt::net::Dialer;
-use tenure_rt::tls::is_foreign;
+use tenure_rt::tls::is_other_cluster;
 
 /// How long another server may take to report the ID of its key.
-const ANSWER_PATIENCE: Duration = Duration::from_secs(2);
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 /// The attribute of a file with its access control list (acl(5)), and the maximum size of an
 /// attribute (xattr(7)).
 const ACL: &str = "system.posix_acl_access";
@@ -44,7 +44,7 @@ pub enum TokenKeyError {
         "token key {0} does not exist: put it back, or copy it from another server. Only for a new cluster, \
          or if every copy is lost, create one with `tenure token-key {word}`: existing lock tokens, API keys and ca.crt \
          do not work with a new key",
-        word = crate::console::shell_quote::word(.0.display())
+        word = crate::console::shell_quote::quote(.0.display())
     )]
     Missing(PathBuf),
     /// The file has other content.
@@ -56,7 +56,7 @@ pub enum TokenKeyError {
 }
 
 /// For `map_err` after a system call for the key in `path`.
-fn failed(path: &Path) -> impl Fn(io::Error) -> TokenKeyError {
+fn io_error(path: &Path) -> impl Fn(io::Error) -> TokenKeyError {
     move |error| TokenKeyError::Io(path.to_owned(), error)
 }
 
@@ -81,7 +81,7 @@ pub enum KeyParseError {
 }
 
 /// The path of a key in the data directory, which this server made or got from the cluster.
-pub(crate) fn in_data(data: &Path) -> PathBuf {
+pub(crate) fn path_in_data_dir(data: &Path) -> PathBuf {
     data.join("token.key")
 }
 
@@ -112,32 +112,35 @@ pub(crate) fn make_for_new_cluster(settings: &Settings) -> Result<(), StartError
     if let TokenKey::Own(path) = &settings.token_key
         && founds
         && !path.exists()
-        && Disk::owner(&settings.data)?.is_none()
+        && Disk::read_owner(&settings.data)?.is_none()
     {
-        keep(path, &Secrets::new(draw()?))?;
+        store_key(path, &Secrets::new(random_key()?))?;
     }
     Ok(())
 }
 
 /// The ID of the token keys. It is the same on all servers with the same file, and does not reveal
 /// the keys.
-pub fn id(secrets: &Secrets) -> String {
-    tenure_http::name_of(secrets)
+pub fn key_id(secrets: &Secrets) -> String {
+    tenure_http::token_key_ids(secrets)
 }
 
 /// The part of such an ID that stands for the first key.
-pub(crate) fn signer(name: &str) -> &str {
+pub(crate) fn signing_key_id(name: &str) -> &str {
     name.split('+').next().unwrap_or_default()
 }
 
 /// The ID of the token keys of the server at `address`, if it reports one. It consists of the IDs of
 /// the keys that sign receipts, which are derived from the token keys. If the server's certificate
 /// belongs to an unknown authority, the ID is empty.
-pub async fn id_at(dialer: &Dialer, address: SocketAddr, name: &str) -> Option<String> {
+pub async fn fetch_key_id(dialer: &Dialer, address: SocketAddr, name: &str) -> Option<String> {
     let ask = HttpRequest::get("/.well-known/jwks.json");
-    let answer = clock::timeout(ANSWER_PATIENCE, ask_there(dialer, (address, name), &ask));
+    let answer = clock::timeout(
+        ANSWER_TIMEOUT,
+        send_to_address(dialer, (address, name), &ask),
+    );
     let (status, keys) = match answer.await? {
-        Err(error) if is_foreign(&error) => return Some(String::new()),
+        Err(error) if is_other_cluster(&error) => return Some(String::new()),
         answer => answer.ok()?,
     };
     let ids = keys["keys"].as_array()?.iter();
@@ -151,46 +154,47 @@ pub async fn id_at(dialer: &Dialer, address: SocketAddr, name: &str) -> Option<S
 /// # Errors
 ///
 /// The file exists already, or cannot be written.
-pub fn make(path: &Path) -> Result<Secrets, TokenKeyError> {
-    let made = Secrets::new(draw().map_err(failed(path))?);
-    put(path, &made).map_err(failed(path))?;
+pub fn generate(path: &Path) -> Result<Secrets, TokenKeyError> {
+    let made = Secrets::new(random_key().map_err(io_error(path))?);
+    store_atomically(path, &made).map_err(io_error(path))?;
     Ok(made)
 }
 
-fn draw() -> io::Result<[u8; 32]> {
+fn random_key() -> io::Result<[u8; 32]> {
     let mut key = [0; 32];
     getrandom::fill(&mut key)?;
     Ok(key)
 }
 
 /// A name for a file that is not complete.
-fn unfinished(path: &Path) -> io::Result<PathBuf> {
+fn temp_path(path: &Path) -> io::Result<PathBuf> {
     let drawn = getrandom::u64()?;
     Ok(path.with_added_extension(format!("{drawn:016x}.new")))
 }
 
-fn put(path: &Path, secrets: &Secrets) -> io::Result<()> {
-    let unfinished = unfinished(path)?;
+fn store_atomically(path: &Path, secrets: &Secrets) -> io::Result<()> {
+    let unfinished = temp_path(path)?;
     // Unlike a rename, a link never replaces a key that another process has created meanwhile.
-    let linked = write(&unfinished, secrets).and_then(|()| fs::hard_link(&unfinished, path));
+    let linked =
+        write_new_file(&unfinished, secrets).and_then(|()| fs::hard_link(&unfinished, path));
     let removed = fs::remove_file(&unfinished);
     linked.and(removed).and_then(|()| sync_folder(path))
 }
 
-/// Stores a key in the same way as [`make`], and creates its folder if needed.
+/// Stores a key in the same way as [`generate`], and creates its folder if needed.
 ///
 /// # Errors
 ///
 /// The file exists already, or cannot be written.
-pub(crate) fn keep(path: &Path, secrets: &Secrets) -> Result<(), TokenKeyError> {
+pub(crate) fn store_key(path: &Path, secrets: &Secrets) -> Result<(), TokenKeyError> {
     let folder = path.parent().map_or(Ok(()), create_private_folder);
-    let kept = folder.and_then(|()| put(path, secrets));
-    kept.map_err(failed(path))
+    let kept = folder.and_then(|()| store_atomically(path, secrets));
+    kept.map_err(io_error(path))
 }
 
 /// The content of a file with these secrets.
-pub(crate) fn text(secrets: &Secrets) -> String {
-    let second = match secrets.second() {
+pub(crate) fn to_file_text(secrets: &Secrets) -> String {
+    let second = match secrets.second_key_role() {
         None => "",
         Some(SecondKeyRole::New) => " new",
         Some(SecondKeyRole::Old) => " old",
@@ -199,14 +203,14 @@ pub(crate) fn text(secrets: &Secrets) -> String {
         let digits = one.token_key().map(|byte| format!("{byte:02x}"));
         format!("{}{word}\n", digits.concat())
     };
-    secrets.each().zip(["", second]).map(line).collect()
+    secrets.per_key().zip(["", second]).map(line).collect()
 }
 
-fn write(path: &Path, secrets: &Secrets) -> io::Result<()> {
+fn write_new_file(path: &Path, secrets: &Secrets) -> io::Result<()> {
     let mut options = OpenOptions::new();
     let new = options.write(true).create_new(true).mode(FILE_MODE);
     let mut file = new.open(path)?;
-    file.write_all(text(secrets).as_bytes())?;
+    file.write_all(to_file_text(secrets).as_bytes())?;
     file.sync_all()
 }
 
@@ -218,19 +222,20 @@ fn sync_folder(path: &Path) -> io::Result<()> {
 
 /// Reads an existing file.
 pub(crate) fn read(path: &Path) -> Result<Secrets, TokenKeyError> {
-    let text = text_in(path).map_err(failed(path))?;
+    let text = read_secret_file(path).map_err(io_error(path))?;
     parse(&text).map_err(|wrong| TokenKeyError::Garbage(path.to_owned(), wrong))
 }
 
-/// The text in a file with a secret.
-pub(crate) fn text_in(path: &Path) -> io::Result<String> {
+pub(crate) fn read_secret_file(path: &Path) -> io::Result<String> {
     let bytes = fs::read(path)?;
-    Ok(values::text(&bytes).map_err(io::Error::other)?.to_owned())
+    Ok(values::decode_text(&bytes)
+        .map_err(io::Error::other)?
+        .to_owned())
 }
 
 /// Parses the text of a file. Editors may have added whitespace and quotes.
 pub(crate) fn parse(text: &str) -> Result<Secrets, KeyParseError> {
-    let lines = (1..).zip(text.lines().map(bare));
+    let lines = (1..).zip(text.lines().map(trim_pasted));
     let lines: Vec<(usize, &str)> = lines.filter(|(_, line)| !line.is_empty()).collect();
     let first = |(line, digits)| from_hex(digits).ok_or(KeyParseError::Line(line));
     match lines[..] {
@@ -239,18 +244,18 @@ pub(crate) fn parse(text: &str) -> Result<Secrets, KeyParseError> {
         [one, (line, text)] => {
             let (one, two) = (
                 first(one)?,
-                second(text).ok_or(KeyParseError::Second(line))?,
+                parse_second_key(text).ok_or(KeyParseError::Second(line))?,
             );
             match one == two.1 {
                 true => Err(KeyParseError::Twice),
-                false => Ok(Secrets::new(one).accepting(two.0, two.1)),
+                false => Ok(Secrets::new(one).with_second_key(two.0, two.1)),
             }
         }
         [..] => Err(KeyParseError::Many),
     }
 }
 
-fn second(line: &str) -> Option<(SecondKeyRole, [u8; 32])> {
+fn parse_second_key(line: &str) -> Option<(SecondKeyRole, [u8; 32])> {
     let (digits, word) = line.split_once(char::is_whitespace)?;
     let second = match word.trim() {
         "new" => SecondKeyRole::New,
@@ -261,8 +266,11 @@ fn second(line: &str) -> Option<(SecondKeyRole, [u8; 32])> {
 }
 
 /// The second key during a rotation, with its role.
-pub(crate) fn second_of(secrets: &Secrets) -> Option<(SecondKeyRole, [u8; 32])> {
-    Some((secrets.second()?, secrets.each().nth(1)?.token_key()))
+pub(crate) fn second_key(secrets: &Secrets) -> Option<(SecondKeyRole, [u8; 32])> {
+    Some((
+        secrets.second_key_role()?,
+        secrets.per_key().nth(1)?.token_key(),
+    ))
 }
 
 /// A step of a rotation, which changes the file. Each step must reach all servers before the next
@@ -284,9 +292,9 @@ impl RotationStep {
     /// # Errors
     ///
     /// Another step is next, or the file cannot be read or written. It stays as it was.
-    pub fn take(self, path: &Path) -> Result<(), TokenKeyError> {
-        let next = self.next(path, &read(path)?)?;
-        replace(path, &next).map_err(failed(path))
+    pub fn apply(self, path: &Path) -> Result<(), TokenKeyError> {
+        let next = self.next_secrets(path, &read(path)?)?;
+        replace_file(path, &next).map_err(io_error(path))
     }
 
     /// Checks that this step is next. Returns the ID of the keys in the file, which servers with the
@@ -294,23 +302,23 @@ impl RotationStep {
     ///
     /// # Errors
     ///
-    /// The same as for [`RotationStep::take`].
-    pub fn check(self, path: &Path) -> Result<Option<String>, TokenKeyError> {
+    /// The same as for [`RotationStep::apply`].
+    pub fn check_is_next(self, path: &Path) -> Result<Option<String>, TokenKeyError> {
         let now = read(path)?;
-        let next = self.next(path, &now)?;
-        Ok((next != now).then(|| id(&now)))
+        let next = self.next_secrets(path, &now)?;
+        Ok((next != now).then(|| key_id(&now)))
     }
 
-    fn next(self, path: &Path, now: &Secrets) -> Result<Secrets, TokenKeyError> {
+    fn next_secrets(self, path: &Path, now: &Secrets) -> Result<Secrets, TokenKeyError> {
         let wrong = |has| TokenKeyError::Step(path.to_owned(), has);
         let first = now.token_key();
-        match (self, second_of(now)) {
+        match (self, second_key(now)) {
             (Self::Add, None) => {
-                let new = draw().map_err(failed(path))?;
-                Ok(Secrets::new(first).accepting(SecondKeyRole::New, new))
+                let new = random_key().map_err(io_error(path))?;
+                Ok(Secrets::new(first).with_second_key(SecondKeyRole::New, new))
             }
             (Self::Swap, Some((SecondKeyRole::New, new))) => {
-                Ok(Secrets::new(new).accepting(SecondKeyRole::Old, first))
+                Ok(Secrets::new(new).with_second_key(SecondKeyRole::Old, first))
             }
             (Self::Drop, Some((SecondKeyRole::Old, _))) => Ok(Secrets::new(first)),
             // The step was taken already.
@@ -329,10 +337,10 @@ impl RotationStep {
 }
 
 /// Replaces the content of the file. If `path` is a link, this changes the file behind it.
-fn replace(path: &Path, secrets: &Secrets) -> io::Result<()> {
+fn replace_file(path: &Path, secrets: &Secrets) -> io::Result<()> {
     let path = &path.canonicalize()?;
-    let (before, unfinished) = (fs::metadata(path)?, unfinished(path)?);
-    let written = write(&unfinished, secrets)
+    let (before, unfinished) = (fs::metadata(path)?, temp_path(path)?);
+    let written = write_new_file(&unfinished, secrets)
         .and_then(|()| chown(&unfinished, Some(before.uid()), Some(before.gid())))
         // With a list, the group's bits are its mask. Without the list they would be the group's.
         .and_then(|()| copy_readers(path, &unfinished))

@@ -51,7 +51,7 @@ impl Error {
     }
 
     /// The error of a refusal with this code.
-    pub(crate) fn of_code(code: Option<Code>, name: &str, text: String, by: Vec<Holder>) -> Self {
+    pub(crate) fn from_code(code: Option<Code>, name: &str, text: String, by: Vec<Holder>) -> Self {
         let Some(code) = code else {
             let code = name.to_owned();
             return Self::Refused { code, text };

@@ -4,7 +4,7 @@ use crate::claim::Claim;
 use crate::error::Error;
 use crate::service::LockService;
 use crate::views::{Held, Lock, Verdict};
-use documents::{fence_of, holder_of, holders_of, lock_of};
+use documents::{parse_fence, parse_holder, parse_holders, parse_lock};
 use serde_json::Value;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -15,7 +15,7 @@ use tenure_core::node::input::{Proof, Verify};
 use tenure_core::protocol::command::{Lifetime, Mode};
 use tenure_core::protocol::key::Key;
 use tenure_core::wire::codes::{self, Outcome};
-use tenure_http::client::{HttpRequest, ask_at, escaped};
+use tenure_http::client::{HttpRequest, percent_encode, send_to_host};
 use tenure_rt::clock::{self, millis};
 use tenure_rt::net::Dialer;
 use tenure_rt::select;
@@ -23,19 +23,19 @@ use tenure_rt::select;
 mod documents;
 
 /// How long a call is tried. The waiting time of a claim is added.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 /// How long a server may wait for an event before it answers.
-const WATCH: Duration = Duration::from_secs(60);
+const WATCH_WAIT: Duration = Duration::from_secs(60);
 /// The pause after a round through all servers.
 const PAUSE: Duration = Duration::from_millis(100);
 /// When a server has not answered a request for this time, it is asked for its readiness, and again
-/// after each [`WAITS_ON`].
-const SILENCE: Duration = Duration::from_secs(1);
+/// after each [`READY_CHECK_EVERY`].
+const READY_CHECK_AFTER: Duration = Duration::from_secs(1);
 /// The time between further checks of a server that is ready but has not answered.
-const WAITS_ON: Duration = Duration::from_secs(15);
+const READY_CHECK_EVERY: Duration = Duration::from_secs(15);
 /// How long a server may take to answer that it is ready. One that is not ready answers within a
 /// second.
-const READY_PATIENCE: Duration = Duration::from_secs(2);
+const READY_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A cluster, over HTTP, with one connection for each call. Any server answers all requests. If one
 /// does not answer or is not ready, the next one gets the request. Every claim has an
@@ -109,7 +109,7 @@ impl Http {
 
     /// Sends a request with the proof of a grant: its token, and a signature if the token is bound to
     /// a key.
-    async fn ask_as_holder(
+    async fn send_with_proof(
         &self,
         method: &'static str,
         held: &Held,
@@ -125,14 +125,19 @@ impl Http {
         let mut form = vec![("token", token.as_str())];
         form.extend(signature.as_deref().map(|by_key| ("signature", by_key)));
         form.extend(ttl.map(|ttl| ("ttl", ttl)));
-        let path = path_of(held.key());
-        self.ask(request(method, &path, &form), PATIENCE).await
+        let path = lock_path(held.key());
+        self.send_with_failover(build_request(method, &path, &form), TIMEOUT)
+            .await
     }
 
     /// Sends a request to one server after the other until one gives a final answer. All requests
     /// of this client are safe to repeat. Once a request may have taken effect, a later try that
     /// did not does not change that outcome.
-    async fn ask(&self, ask: HttpRequest<'_>, patience: Duration) -> Result<Value, Error> {
+    async fn send_with_failover(
+        &self,
+        ask: HttpRequest<'_>,
+        patience: Duration,
+    ) -> Result<Value, Error> {
         let api_key = self.api_key.as_ref().map(|key| &*key.0);
         let ask = HttpRequest { api_key, ..ask };
         let until = clock::now().plus(patience);
@@ -144,7 +149,7 @@ impl Http {
                 break;
             }
             // Boxed, since callers keep many of these calls in one future.
-            let answer = Box::pin(ask_ready(&self.dialer, &self.servers[at], &ask));
+            let answer = Box::pin(send_while_ready(&self.dialer, &self.servers[at], &ask));
             let answer = clock::timeout(left, answer).await;
             match answer {
                 Some(Ok((200, document))) => return Ok(document),
@@ -153,7 +158,7 @@ impl Http {
                     outcome = Outcome::Unknown;
                     continue;
                 }
-                Some(Ok((_, problem))) => match error_of(&problem) {
+                Some(Ok((_, problem))) => match problem_to_error(&problem) {
                     Error::Unavailable { outcome: of, text } => {
                         why = text;
                         if of != Outcome::NotApplied {
@@ -178,39 +183,40 @@ impl Http {
 
     /// The position after the events of a lock so far. With `since`, first waits for an event after
     /// that position.
-    async fn since(&self, key: &Key, since: Option<&str>) -> Result<String, Error> {
-        let (lock, wait) = (escaped(&key.to_string()), millis(WATCH));
+    async fn poll_event_position(&self, key: &Key, since: Option<&str>) -> Result<String, Error> {
+        let (lock, wait) = (percent_encode(&key.to_string()), millis(WATCH_WAIT));
         let path = match since {
             None => format!("/v1/events?lock={lock}&limit=1"),
             Some(since) => format!("/v1/events?lock={lock}&since={since}&wait={wait}"),
         };
-        let document = self.ask(HttpRequest::get(&path), PATIENCE.saturating_add(WATCH));
+        let document =
+            self.send_with_failover(HttpRequest::get(&path), TIMEOUT.saturating_add(WATCH_WAIT));
         let since = document.await?["since"].as_str().map(str::to_owned);
-        since.ok_or_else(confused)
+        since.ok_or_else(unexpected_answer)
     }
 }
 
 /// Sends a request to a server, and gives up if the server stops being ready: it may hang, or be
 /// disconnected from the others.
-async fn ask_ready(
+async fn send_while_ready(
     dialer: &Dialer,
     server: &str,
     ask: &HttpRequest<'_>,
 ) -> io::Result<(u16, Value)> {
     select! {
         biased;
-        answer = ask_at(dialer, server, ask) => answer,
-        () = is_not_ready(dialer, server) => Err(io::Error::other("the server does not answer")),
+        answer = send_to_host(dialer, server, ask) => answer,
+        () = wait_until_not_ready(dialer, server) => Err(io::Error::other("the server does not answer")),
     }
 }
 
 /// Returns when a server that is slow to answer does not report that it is ready.
-async fn is_not_ready(dialer: &Dialer, server: &str) {
-    let mut pause = SILENCE;
+async fn wait_until_not_ready(dialer: &Dialer, server: &str) {
+    let mut pause = READY_CHECK_AFTER;
     loop {
         clock::sleep(pause).await;
         let ready = HttpRequest::get("/readyz");
-        let said = clock::timeout(READY_PATIENCE, ask_at(dialer, server, &ready)).await;
+        let said = clock::timeout(READY_TIMEOUT, send_to_host(dialer, server, &ready)).await;
         let serves = match said {
             Some(Ok((200, _))) => true,
             // The server has a quorum and refuses only new work. It goes on with requests that it
@@ -221,7 +227,7 @@ async fn is_not_ready(dialer: &Dialer, server: &str) {
         if !serves {
             return;
         }
-        pause = WAITS_ON;
+        pause = READY_CHECK_EVERY;
     }
 }
 
@@ -254,37 +260,43 @@ impl LockService for Http {
         } else {
             form.push(("mode", claim.mode.name()));
         }
-        let (path, key) = (path_of(&claim.key), request_key()?);
-        let mut ask = request("POST", &path, &form);
+        let (path, key) = (lock_path(&claim.key), new_idempotency_key()?);
+        let mut ask = build_request("POST", &path, &form);
         ask.key = Some(&key);
-        let document = self.ask(ask, PATIENCE.saturating_add(claim.wait)).await?;
+        let document = self
+            .send_with_failover(ask, TIMEOUT.saturating_add(claim.wait))
+            .await?;
         let token = document["token"].as_str().and_then(TokenText::parse);
-        let token = token.ok_or_else(confused)?;
+        let token = token.ok_or_else(unexpected_answer)?;
         let lock = document["lock"].as_str();
         let key = lock.and_then(|lock| Key::from_text(lock).ok());
-        let proof = Proof::by_text(key.ok_or_else(confused)?, token);
+        let proof = Proof::by_text(key.ok_or_else(unexpected_answer)?, token);
         let ttl = document["ttl_ms"].as_u64().map(Duration::from_millis);
         Ok(Held { proof, ttl })
     }
 
     async fn release(&self, held: &Held) -> Result<bool, Error> {
         let document =
-            self.ask_as_holder("DELETE", held, SignedAction::Release { all: false }, None);
+            self.send_with_proof("DELETE", held, SignedAction::Release { all: false }, None);
         let already = document.await?["already"].as_bool();
-        already.ok_or_else(confused)
+        already.ok_or_else(unexpected_answer)
     }
 
     async fn renew(&self, held: &Held, ttl: Option<Duration>) -> Result<Duration, Error> {
         let act = SignedAction::Renew(ttl.map(millis));
         let ttl = ttl.map(|ttl| millis(ttl).to_string());
-        let document = self.ask_as_holder("PATCH", held, act, ttl.as_deref());
+        let document = self.send_with_proof("PATCH", held, act, ttl.as_deref());
         let ttl_ms = document.await?["ttl_ms"].as_u64();
-        ttl_ms.map(Duration::from_millis).ok_or_else(confused)
+        ttl_ms
+            .map(Duration::from_millis)
+            .ok_or_else(unexpected_answer)
     }
 
     async fn query(&self, key: &Key) -> Result<Lock, Error> {
-        let document = self.ask(HttpRequest::get(&path_of(key)), PATIENCE).await?;
-        lock_of(&document).ok_or_else(confused)
+        let document = self
+            .send_with_failover(HttpRequest::get(&lock_path(key)), TIMEOUT)
+            .await?;
+        parse_lock(&document).ok_or_else(unexpected_answer)
     }
 
     async fn verify(&self, grant: Verify) -> Result<Verdict, Error> {
@@ -294,30 +306,32 @@ impl LockService for Http {
         let fence = fence.to_string();
         let mut form = vec![("fence", fence.as_str())];
         form.extend(token.as_deref().map(|token| ("token", token)));
-        let path = format!("{}:verify", path_of(&grant.key));
-        let document = self.ask(request("POST", &path, &form), PATIENCE).await?;
-        let is_held = document["held"].as_bool().ok_or_else(confused)?;
-        let held = is_held.then(|| holder_of(&document).ok_or_else(confused));
+        let path = format!("{}:verify", lock_path(&grant.key));
+        let document = self
+            .send_with_failover(build_request("POST", &path, &form), TIMEOUT)
+            .await?;
+        let is_held = document["held"].as_bool().ok_or_else(unexpected_answer)?;
+        let held = is_held.then(|| parse_holder(&document).ok_or_else(unexpected_answer));
         Ok(Verdict {
             held: held.transpose()?,
-            highest: fence_of(&document["highest_fence"]),
+            highest: parse_fence(&document["highest_fence"]),
         })
     }
 
     async fn watch(&self, key: &Key, seen: &Lock) -> Result<Lock, Error> {
         // The events start before the first look at the lock, so that no change is missed.
-        let mut since = self.since(key, None).await?;
+        let mut since = self.poll_event_position(key, None).await?;
         loop {
             let now = self.query(key).await?;
             if now.is_other(seen) {
                 return Ok(now);
             }
-            since = self.since(key, Some(&since)).await?;
+            since = self.poll_event_position(key, Some(&since)).await?;
         }
     }
 }
 
-const fn request<'a>(
+const fn build_request<'a>(
     method: &'static str,
     path: &'a str,
     form: &'a [(&str, &str)],
@@ -329,12 +343,12 @@ const fn request<'a>(
     }
 }
 
-fn path_of(key: &Key) -> String {
-    format!("/v1/locks/{}", escaped(&key.to_string()))
+fn lock_path(key: &Key) -> String {
+    format!("/v1/locks/{}", percent_encode(&key.to_string()))
 }
 
 /// A unique key for a request.
-fn request_key() -> Result<String, Error> {
+fn new_idempotency_key() -> Result<String, Error> {
     let half = || {
         let drawn = getrandom::u64();
         drawn.map_err(|error| unavailable(Outcome::NotApplied, &error.to_string()))
@@ -342,12 +356,12 @@ fn request_key() -> Result<String, Error> {
     Ok(format!("{:016x}{:016x}", half()?, half()?))
 }
 
-fn error_of(problem: &Value) -> Error {
+fn problem_to_error(problem: &Value) -> Error {
     let name = problem["code"].as_str().unwrap_or("no-problem-document");
     let code = codes::ALL.iter().find(|code| code.name == name).copied();
     let text = problem["detail"].as_str().unwrap_or_default().to_owned();
-    let by = holders_of(&problem["holders"]).unwrap_or_default();
-    Error::of_code(code, name, text, by)
+    let by = parse_holders(&problem["holders"]).unwrap_or_default();
+    Error::from_code(code, name, text, by)
 }
 
 fn unavailable(outcome: Outcome, text: &str) -> Error {
@@ -355,7 +369,7 @@ fn unavailable(outcome: Outcome, text: &str) -> Error {
     Error::Unavailable { outcome, text }
 }
 
-fn confused() -> Error {
+fn unexpected_answer() -> Error {
     let text = "the server's answer does not match the request";
     unavailable(Outcome::Unknown, text)
 }

@@ -5,7 +5,7 @@ use crate::error::Error;
 use crate::service::LockService;
 use crate::views::{Held, Holder, Lock, Verdict};
 use bytes::Bytes;
-use state::{AnswerSender, InProcessState, release};
+use state::{AnswerSender, InProcessState, release_operation};
 use std::fmt;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
@@ -75,7 +75,7 @@ impl Memory {
     /// Moves the time forward. Leases and waits that end on the way do so in their order.
     pub fn advance(&self, time: Duration) {
         self.state().advance(time);
-        self.tell();
+        self.notify_watchers();
     }
 
     fn state(&self) -> MutexGuard<'_, InProcessState> {
@@ -85,26 +85,26 @@ impl Memory {
     }
 
     /// Wakes the tasks that watch a lock.
-    fn tell(&self) {
+    fn notify_watchers(&self) {
         self.shared.applied.send_modify(|count| *count += 1);
     }
 
-    fn decide(&self, operation: Operation, ended: Option<AnswerSender>) -> Result<Answer, Error> {
-        let decided = self.state().decide(operation, ended);
-        self.tell();
+    fn execute(&self, operation: Operation, ended: Option<AnswerSender>) -> Result<Answer, Error> {
+        let decided = self.state().execute(operation, ended);
+        self.notify_watchers();
         decided.map_err(|what| Error::Invalid(what.to_owned()))
     }
 
     /// Checks that a proof belongs to its grant, and signs it if this service has a key.
-    fn checked(&self, proof: &Proof, act: SignedAction<'_>) -> Result<(), Error> {
+    fn verify_proof(&self, proof: &Proof, act: SignedAction<'_>) -> Result<(), Error> {
         let signed = self.key.as_ref().and_then(|key| proof.signed(key, act));
         let proof = signed.as_ref().unwrap_or(proof);
-        let is_right = self.state().proofs.is_right(ZONE, proof, act);
+        let is_right = self.state().proofs.is_valid_proof(ZONE, proof, act);
         is_right.then_some(()).ok_or(Error::BadProof)
     }
 
-    fn held(&self, grant: &Grant) -> Held {
-        let token = self.state().proofs.of_grant(grant);
+    fn grant_to_held(&self, grant: &Grant) -> Held {
+        let token = self.state().proofs.grant_token(grant);
         let key = self.key.as_ref().map(PrivateKey::public);
         let text = TokenText {
             fence: grant.fence,
@@ -130,38 +130,38 @@ impl LockService for Memory {
             ..Acquire::of(parts, claim.life)
         };
         let (ended, end) = oneshot::channel();
-        let mut answer = self.decide(Operation::Acquire(acquire), Some(ended))?;
+        let mut answer = self.execute(Operation::Acquire(acquire), Some(ended))?;
         if let Answer::Queued { ticket, .. } = answer {
             let mut waiting = TicketGuard {
                 memory: self,
                 ticket,
                 end,
             };
-            answer = (&mut waiting.end).await.map_err(|_| confused())?;
+            answer = (&mut waiting.end).await.map_err(|_| unexpected_answer())?;
         }
         match answer {
-            Answer::Granted(grant) => Ok(self.held(&grant)),
-            answer => Err(error_of(&answer)),
+            Answer::Granted(grant) => Ok(self.grant_to_held(&grant)),
+            answer => Err(answer_to_error(&answer)),
         }
     }
 
     async fn release(&self, held: &Held) -> Result<bool, Error> {
-        self.checked(&held.proof, SignedAction::Release { all: true })?;
+        self.verify_proof(&held.proof, SignedAction::Release { all: true })?;
         let Proof { key, fence, .. } = held.proof.clone();
         let all = true;
-        match self.decide(Operation::Release { key, fence, all }, None)? {
+        match self.execute(Operation::Release { key, fence, all }, None)? {
             Answer::Released { already, .. } => Ok(already),
-            answer => Err(error_of(&answer)),
+            answer => Err(answer_to_error(&answer)),
         }
     }
 
     async fn renew(&self, held: &Held, ttl: Option<Duration>) -> Result<Duration, Error> {
         let ttl_ms = ttl.map(millis);
-        self.checked(&held.proof, SignedAction::Renew(ttl_ms))?;
+        self.verify_proof(&held.proof, SignedAction::Renew(ttl_ms))?;
         let Proof { key, fence, .. } = held.proof.clone();
-        match self.decide(Operation::Renew { key, fence, ttl_ms }, None)? {
+        match self.execute(Operation::Renew { key, fence, ttl_ms }, None)? {
             Answer::Renewed { ttl_ms, .. } => Ok(Duration::from_millis(ttl_ms)),
-            answer => Err(error_of(&answer)),
+            answer => Err(answer_to_error(&answer)),
         }
     }
 
@@ -173,7 +173,10 @@ impl LockService for Memory {
 
     async fn verify(&self, grant: Verify) -> Result<Verdict, Error> {
         let state = self.state();
-        if !state.proofs.is_token_right(&state.machine, ZONE, &grant) {
+        if !state
+            .proofs
+            .is_shown_token_valid(&state.machine, ZONE, &grant)
+        {
             return Err(Error::BadProof);
         }
         let (key, fence) = (&grant.key, grant.fence);
@@ -189,7 +192,7 @@ impl LockService for Memory {
             if now.is_other(seen) {
                 return Ok(now);
             }
-            applied.changed().await.map_err(|_| confused())?;
+            applied.changed().await.map_err(|_| unexpected_answer())?;
         }
     }
 }
@@ -206,12 +209,12 @@ impl Drop for TicketGuard<'_> {
         let ticket = self.ticket;
         let operation = match self.end.try_recv() {
             // The claim was granted, and its caller did not read the answer.
-            Ok(Answer::Granted(grant)) => release(&grant),
+            Ok(Answer::Granted(grant)) => release_operation(&grant),
             // The claim was refused, or its caller has the answer.
             Ok(_) | Err(TryRecvError::Closed) => return,
             Err(TryRecvError::Empty) => Operation::Cancel { ticket },
         };
-        let decided = self.memory.decide(operation, None);
+        let decided = self.memory.execute(operation, None);
         debug_assert!(
             decided.is_ok(),
             "a claim of this program can be released or cancelled"
@@ -220,21 +223,21 @@ impl Drop for TicketGuard<'_> {
 }
 
 /// The error for an answer that is not the expected success.
-fn error_of(answer: &Answer) -> Error {
+fn answer_to_error(answer: &Answer) -> Error {
     let Answer::Refused(refusal) = answer else {
-        return confused();
+        return unexpected_answer();
     };
     let by = match refusal {
         Refusal::Held { by } | Refusal::WaitTimeout { by } => by.iter().map(Holder::from).collect(),
         _ => Vec::new(),
     };
     let code = codes::of_refusal(refusal);
-    Error::of_code(Some(code), code.name, refusal.to_string(), by)
+    Error::from_code(Some(code), code.name, refusal.to_string(), by)
 }
 
 /// The error for an answer that does not match the request: a bug of the machine, not of the
 /// caller.
-fn confused() -> Error {
+fn unexpected_answer() -> Error {
     Error::Unavailable {
         outcome: Outcome::Unknown,
         text: "the machine's answer does not match the request".to_owned(),

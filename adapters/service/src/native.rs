@@ -26,7 +26,9 @@ impl Native {
     /// There are no endpoints, or the system gave no random numbers.
     pub fn connect<E: Into<String>>(endpoints: impl IntoIterator<Item = E>) -> Result<Self, Error> {
         let client = Client::connect(Options::new(endpoints));
-        Ok(Self::new(client.map_err(|error| error_of(&error))?))
+        Ok(Self::new(
+            client.map_err(|error| convert_client_error(&error))?,
+        ))
     }
 
     /// Uses an existing client. If it has a session, the session proves the locks. They still end
@@ -49,50 +51,53 @@ impl LockService for Native {
             Lifetime::Fixed { ms } => request.expires(Duration::from_millis(ms)),
             Lifetime::Session => return Err(Error::Invalid("a session's lock has no ttl".into())),
         };
-        let guard = request.acquire().await.map_err(|error| error_of(&error))?;
+        let guard = request
+            .acquire()
+            .await
+            .map_err(|error| convert_client_error(&error))?;
         let life = guard.grant().life;
         Ok(Held::new(guard.leave(), life))
     }
 
     async fn release(&self, held: &Held) -> Result<bool, Error> {
         let released = self.client.release(held.proof.clone()).await;
-        released.map_err(|error| error_of(&error))
+        released.map_err(|error| convert_client_error(&error))
     }
 
     async fn renew(&self, held: &Held, ttl: Option<Duration>) -> Result<Duration, Error> {
         let renewed = self.client.renew(held.proof.clone(), ttl).await;
-        let renewed = renewed.map_err(|error| error_of(&error))?;
+        let renewed = renewed.map_err(|error| convert_client_error(&error))?;
         Ok(renewed.ttl)
     }
 
     async fn query(&self, key: &Key) -> Result<Lock, Error> {
         let seen = self.client.inspect(key.clone()).await;
-        let seen = seen.map_err(|error| error_of(&error))?;
+        let seen = seen.map_err(|error| convert_client_error(&error))?;
         Ok(Lock::from(&seen.value))
     }
 
     async fn verify(&self, grant: Verify) -> Result<Verdict, Error> {
         let seen = self.client.verify(grant).await;
-        let seen = seen.map_err(|error| error_of(&error))?;
+        let seen = seen.map_err(|error| convert_client_error(&error))?;
         Ok(Verdict::from(&seen.value))
     }
 
     async fn watch(&self, key: &Key, seen: &Lock) -> Result<Lock, Error> {
         // The events start before the first look at the lock, so that no change is missed.
         let watching = self.client.watch(Scope::Lock(key.clone()), None).await;
-        let mut watching = watching.map_err(|error| error_of(&error))?;
+        let mut watching = watching.map_err(|error| convert_client_error(&error))?;
         loop {
             let now = self.query(key).await?;
             if now.is_other(seen) {
                 return Ok(now);
             }
             let happened = watching.next().await;
-            happened.map_err(|error| error_of(&error))?;
+            happened.map_err(|error| convert_client_error(&error))?;
         }
     }
 }
 
-fn error_of(error: &ClientError) -> Error {
+fn convert_client_error(error: &ClientError) -> Error {
     let text = error.to_string();
     if let Some(no) = error.rejection() {
         let by = no.by.iter().map(Holder::from).collect();
@@ -103,7 +108,7 @@ fn error_of(error: &ClientError) -> Error {
             let outcome = no.outcome;
             return Error::Unavailable { outcome, text };
         }
-        return Error::of_code(code, &no.code.to_string(), no.text.clone(), by);
+        return Error::from_code(code, &no.code.to_string(), no.text.clone(), by);
     }
     let outcome = match error {
         ClientError::Key(_)

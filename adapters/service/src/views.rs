@@ -107,7 +107,7 @@ pub struct Verdict {
 impl From<&query::LockView> for Lock {
     fn from(view: &query::LockView) -> Self {
         let waiter = |waiter: &query::WaiterView| Waiter {
-            name: text(&waiter.holder),
+            name: utf8_lossy(&waiter.holder),
             ticket: waiter.ticket,
         };
         Self {
@@ -121,7 +121,7 @@ impl From<&query::LockView> for Lock {
 impl From<&query::HolderView> for Holder {
     fn from(view: &query::HolderView) -> Self {
         Self {
-            name: text(&view.holder),
+            name: utf8_lossy(&view.holder),
             fence: view.fence,
             mode: view.mode,
             remaining: view.remaining_ms.map(Duration::from_millis),
@@ -132,7 +132,7 @@ impl From<&query::HolderView> for Holder {
 impl From<&Blocker> for Holder {
     fn from(blocker: &Blocker) -> Self {
         Self {
-            name: text(&blocker.holder),
+            name: utf8_lossy(&blocker.holder),
             fence: blocker.fence,
             mode: blocker.mode,
             remaining: None,
@@ -149,6 +149,6 @@ impl From<&query::Verdict> for Verdict {
     }
 }
 
-fn text(bytes: &[u8]) -> String {
+fn utf8_lossy(bytes: &[u8]) -> String {
     String::from_utf8_lossy(bytes).into_owned()
 }

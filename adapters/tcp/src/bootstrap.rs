@@ -20,7 +20,7 @@ use tenure_core::config::bootstrap::{
 use tenure_core::wire::peer::HelloRefusal;
 use tenure_rt::net::{Dialer, Incoming, Listener};
 use tenure_rt::sync::{Notify, watch};
-use tenure_rt::tls::is_foreign;
+use tenure_rt::tls::is_other_cluster;
 use tenure_rt::{clock, lock, select, spawn};
 
 /// The pause before all servers are asked again. While none has news, it doubles up to
@@ -61,7 +61,7 @@ pub enum BootstrapError {
 /// # Errors
 ///
 /// See [`BootstrapError`].
-pub async fn found(
+pub async fn bootstrap_cluster(
     (listener, dialer): (&Listener, Dialer),
     bootstrap: Bootstrap,
     mut keep: impl FnMut(&BootstrapRecord) -> io::Result<()>,
@@ -76,8 +76,8 @@ pub async fn found(
         news: Notify::new(),
     });
     select! { biased;
-        founders = shared.seek(&mut keep, waits) => founders,
-        never = shared.listen(listener) => match never {},
+        founders = shared.poll_until_agreed(&mut keep, waits) => founders,
+        never = shared.accept_loop(listener) => match never {},
     }
 }
 
@@ -118,7 +118,7 @@ struct BootstrapState {
 
 impl BootstrapState {
     /// Asks all members, round by round, until all agree.
-    async fn seek(
+    async fn poll_until_agreed(
         &self,
         keep: &mut impl FnMut(&BootstrapRecord) -> io::Result<()>,
         waits: &watch::Sender<String>,
@@ -130,17 +130,17 @@ impl BootstrapState {
         };
         let mut backoff = BACKOFF_MIN;
         loop {
-            let BootstrapPoll { answers, refusals } = self.ask_all().await?;
-            let step = lock(&self.bootstrap).judge(&answers);
+            let BootstrapPoll { answers, refusals } = self.poll_members().await?;
+            let step = lock(&self.bootstrap).decide_next_step(&answers);
             match step {
                 BootstrapStep::Keep(record) => {
                     keep(&record)?;
-                    lock(&self.bootstrap).kept(record);
+                    lock(&self.bootstrap).on_record_durable(record);
                 }
                 BootstrapStep::Found(founders) => return Ok(founders),
                 BootstrapStep::Wait(obstacles) => {
                     let config = lock(&self.bootstrap).config().clone();
-                    teller.tell(&awaited_servers(&config, &obstacles, &refusals));
+                    teller.report(&awaited_servers(&config, &obstacles, &refusals));
                     backoff = select! { biased;
                         () = self.news.notified() => {
                             clock::sleep(PAUSE).await;
@@ -154,14 +154,14 @@ impl BootstrapState {
     }
 
     /// Asks every other member once.
-    async fn ask_all(&self) -> Result<BootstrapPoll, BootstrapError> {
+    async fn poll_members(&self) -> Result<BootstrapPoll, BootstrapError> {
         let bootstrap = lock(&self.bootstrap).clone();
         let config = bootstrap.config();
         let ask = |peer| {
             let member = config.shared().member(peer);
             let address = member.map_or_else(String::new, |member| member.peer.clone());
-            let request = bootstrap.message(peer);
-            let asking = ask(self.dialer.clone(), address.clone(), request);
+            let request = bootstrap.message_for(peer);
+            let asking = poll_member(self.dialer.clone(), address.clone(), request);
             (peer, address, spawn(asking))
         };
         let asked: Vec<_> = config.peers().map(ask).collect();
@@ -169,7 +169,7 @@ impl BootstrapState {
         for (node, address, asking) in asked {
             match asking.await {
                 Ok(Ok(message)) => {
-                    lock(&self.bootstrap).hear(&message);
+                    lock(&self.bootstrap).on_message(&message);
                     round.answers.insert(node, message);
                 }
                 Ok(Err(LinkError::Unwelcome { refusal, .. })) if is_final(&refusal) => {
@@ -184,7 +184,7 @@ impl BootstrapState {
                     let why = format!("the server at that address refuses this one: {refusal}");
                     round.refusals.insert(node, why);
                 }
-                Ok(Err(LinkError::Io(error))) if is_foreign(&error) => {
+                Ok(Err(LinkError::Io(error))) if is_other_cluster(&error) => {
                     round.refusals.insert(node, error.to_string());
                 }
                 Ok(Err(error)) => tracing::debug!("server {node} at {address}: {error}"),
@@ -195,7 +195,7 @@ impl BootstrapState {
     }
 
     /// Answers questions forever.
-    async fn listen(self: &Arc<Self>, listener: &Listener) -> Infallible {
+    async fn accept_loop(self: &Arc<Self>, listener: &Listener) -> Infallible {
         let mut strangers = UnidentifiedConnections::default();
         loop {
             let (incoming, from) = listener.accept().await;
@@ -205,28 +205,28 @@ impl BootstrapState {
             }
             let shared = Arc::clone(self);
             drop(spawn(async move {
-                if let Some(Err(error)) = place.hear(shared.answer(incoming)).await {
+                if let Some(Err(error)) = place.wait_for_hello(shared.answer_poll(incoming)).await {
                     tracing::debug!(%from, %error, "a request of another server was not answered");
                 }
             }));
         }
     }
 
-    async fn answer(&self, incoming: Incoming) -> Result<(), LinkError> {
-        let mut stream = incoming.greet().await?;
+    async fn answer_poll(&self, incoming: Incoming) -> Result<(), LinkError> {
+        let mut stream = incoming.handshake().await?;
         let mut input = BytesMut::new();
-        match peer_link::hear_first(&mut stream, &mut input).await? {
+        match peer_link::receive_first_frame(&mut stream, &mut input).await? {
             // The caller has a cluster already. If this server belongs to it, the next question
             // will show that.
             FirstFrame::Hello(_) => self.news.notify_one(),
             FirstFrame::Bootstrap(request) => {
                 let ours = {
                     let mut bootstrap = lock(&self.bootstrap);
-                    bootstrap.hear(&request);
-                    bootstrap.message(request.node)
+                    bootstrap.on_message(&request);
+                    bootstrap.message_for(request.node)
                 };
                 peer_link::send_bootstrap(&mut stream, ours).await?;
-                if self.is_news(request) {
+                if self.has_member_changed(request) {
                     self.news.notify_one();
                 }
             }
@@ -235,7 +235,7 @@ impl BootstrapState {
     }
 
     /// Whether the state of a member has changed since it last asked.
-    fn is_news(&self, message: BootstrapMessage) -> bool {
+    fn has_member_changed(&self, message: BootstrapMessage) -> bool {
         let is_member = lock(&self.bootstrap)
             .config()
             .peers()
@@ -245,7 +245,7 @@ impl BootstrapState {
     }
 }
 
-async fn ask(
+async fn poll_member(
     dialer: Dialer,
     address: String,
     request: BootstrapMessage,
@@ -253,7 +253,7 @@ async fn ask(
     let mut stream = peer_link::dial(&dialer, &address).await?;
     peer_link::send_bootstrap(&mut stream, request).await?;
     let mut input = BytesMut::new();
-    match peer_link::hear_first(&mut stream, &mut input).await? {
+    match peer_link::receive_first_frame(&mut stream, &mut input).await? {
         FirstFrame::Bootstrap(message) => Ok(message),
         FirstFrame::Hello(_) => Err(LinkError::Order),
     }
@@ -267,7 +267,7 @@ struct WaitReporter<'w> {
 }
 
 impl WaitReporter<'_> {
-    fn tell(&mut self, text: &str) {
+    fn report(&mut self, text: &str) {
         let now = clock::now();
         if now.since(self.began) < SILENCE_AT_FIRST {
             return;

@@ -10,7 +10,7 @@ pub mod native;
 mod peer_link;
 mod unidentified_limit;
 
-pub use bootstrap::{BootstrapError, found};
+pub use bootstrap::{BootstrapError, bootstrap_cluster};
 pub use mesh::{Contacts, DiscoveryHandle, Mesh, StorePeers};
 
 #[cfg(test)]

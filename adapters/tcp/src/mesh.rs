@@ -114,9 +114,9 @@ impl Mesh {
             sender,
             published,
         });
-        shared.meet();
-        drop(spawn(Arc::clone(&shared).follow()));
-        drop(spawn(Arc::clone(&shared).take(listener)));
+        shared.spawn_dialers();
+        drop(spawn(Arc::clone(&shared).watch_config()));
+        drop(spawn(Arc::clone(&shared).accept_loop(listener)));
         Self {
             shared,
             touched: Vec::new(),
@@ -124,7 +124,7 @@ impl Mesh {
     }
 
     /// For code that finds members at other addresses.
-    pub fn finder(&self) -> DiscoveryHandle {
+    pub fn discovery_handle(&self) -> DiscoveryHandle {
         DiscoveryHandle(Arc::clone(&self.shared))
     }
 }
@@ -136,14 +136,14 @@ pub struct DiscoveryHandle(Arc<MeshState>);
 impl DiscoveryHandle {
     /// A member may listen for peers at `address`. The address need not be right, because the
     /// member's hello proves its identity.
-    pub fn found(&self, node: NodeId, address: &str) {
-        self.0.learn(node, address);
+    pub fn on_address_found(&self, node: NodeId, address: &str) {
+        self.0.add_address(node, address);
     }
 
     /// A server at an address to join belongs to `cluster`. Stops this server if that cluster
     /// replaces its own.
     pub async fn on_cluster_found(&self, cluster: ClusterId) {
-        if cluster.succeeds(self.0.published.now().cluster()) {
+        if cluster.succeeds(self.0.published.current().cluster()) {
             self.0.sender.fail(HostError::Superseded(cluster)).await;
         }
     }
@@ -157,8 +157,10 @@ impl Peers for Mesh {
         };
         // A message that does not fit is dropped, as a network would do. The core repeats every
         // message that matters.
-        let put = |out: &mut _| peer_link::put(&peer::encode_message(&link.header, message), out);
-        if link.writer.say(put) && !self.touched.contains(&to) {
+        let put = |out: &mut _| {
+            peer_link::append_frame(&peer::encode_message(&link.header, message), out)
+        };
+        if link.writer.try_write(put) && !self.touched.contains(&to) {
             self.touched.push(to);
         }
     }
@@ -177,7 +179,7 @@ impl MeshState {
     /// The admission rules, with the current configuration.
     fn admission(&self) -> MutexGuard<'_, PeerHandshake> {
         let mut handshake = lock(&self.handshake);
-        handshake.update(Config::clone(&self.published.now()));
+        handshake.set_config(Config::clone(&self.published.current()));
         handshake.require_level(self.published.stored_level());
         handshake
     }
@@ -195,84 +197,89 @@ impl MeshState {
     }
 
     /// Opens and closes connections when the configuration changes.
-    async fn follow(self: Arc<Self>) {
+    async fn watch_config(self: Arc<Self>) {
         let mut published = self.published.clone();
         while published.changed().await {
-            self.meet();
-            self.part();
+            self.spawn_dialers();
+            self.close_obsolete_links();
         }
     }
 
     /// A member may be at `address`.
-    fn learn(self: &Arc<Self>, node: NodeId, address: &str) {
-        let is_news = lock(&self.contacts).learn(node, address);
+    fn add_address(self: &Arc<Self>, node: NodeId, address: &str) {
+        let is_news = lock(&self.contacts).add_discovered(node, address);
         if is_news {
-            self.meet();
+            self.spawn_dialers();
         }
     }
 
     /// Starts a task for each peer that has none.
-    fn meet(self: &Arc<Self>) {
-        let config = self.published.now();
-        let wanted = lock(&self.contacts).wanted(&config);
+    fn spawn_dialers(self: &Arc<Self>) {
+        let config = self.published.current();
+        let wanted = lock(&self.contacts).peers_to_connect(&config);
         for peer in wanted {
             if lock(&self.dialed).insert(peer) {
-                drop(spawn(Arc::clone(self).dial(peer)));
+                drop(spawn(Arc::clone(self).dial_loop(peer)));
             }
         }
     }
 
     /// Closes the connections of former members, and of peers that do not know the stored level. They
     /// learn the reason when they connect again.
-    fn part(&self) {
-        let (config, level) = (self.published.now(), self.published.stored_level());
+    fn close_obsolete_links(&self) {
+        let (config, level) = (self.published.current(), self.published.stored_level());
         for (peer, link) in &*lock(&self.links) {
             if !config.may_be_peer(*peer) || link.hello.check_level(level).is_err() {
-                link.writer.hang_up();
+                link.writer.close();
             }
         }
     }
 
     /// Accepts connections forever.
-    async fn take(self: Arc<Self>, listener: Listener) {
+    async fn accept_loop(self: Arc<Self>, listener: Listener) {
         let mut unidentified = UnidentifiedConnections::default();
         loop {
             let (incoming, from) = listener.accept().await;
             let (place, was_full) = unidentified.admit();
             if was_full {
-                self.sender.refused().count(ConnectionRefusal::PeersFull);
+                self.sender
+                    .refused_connections()
+                    .count(ConnectionRefusal::PeersFull);
                 tracing::warn!(%from, "too many connections have not sent a hello: closing the oldest");
             }
             let shared = Arc::clone(&self);
             drop(spawn(async move {
-                let Some(greeted) = place.hear(shared.greet_caller(incoming)).await else {
+                let Some(greeted) = place
+                    .wait_for_hello(shared.handshake_inbound(incoming))
+                    .await
+                else {
                     return;
                 };
                 match greeted {
                     Ok(met) => {
                         let peer = met.hello.node;
-                        let ended = shared.run(met).await;
-                        shared.report(Some(peer), from, &ended).await;
+                        let ended = shared.run_link(met).await;
+                        shared.report_link_end(Some(peer), from, &ended).await;
                     }
-                    Err((peer, ended)) => shared.report(peer, from, &ended).await,
+                    Err((peer, ended)) => shared.report_link_end(peer, from, &ended).await,
                 }
             }));
         }
     }
 
     /// Receives the hello of a peer, and admits or refuses it.
-    async fn greet_caller(
+    async fn handshake_inbound(
         &self,
         incoming: Incoming,
     ) -> Result<HandshakenLink, (Option<NodeId>, LinkError)> {
-        let stream = incoming.greet().await;
+        let stream = incoming.handshake().await;
         let mut stream = stream.map_err(|error| (None, error.into()))?;
         let mut input = BytesMut::new();
-        let heard = peer_link::hear_first(&mut stream, &mut input).await;
+        let heard = peer_link::receive_first_frame(&mut stream, &mut input).await;
         let hello = match heard.map_err(|error| (None, error))? {
             FirstFrame::Hello(hello) => hello,
             FirstFrame::Bootstrap(message) => {
-                let ended = self.answer_founder(&mut stream, &message).await;
+                let ended = self.answer_bootstrap(&mut stream, &message).await;
                 return Err((Some(message.node), ended));
             }
         };
@@ -285,7 +292,7 @@ impl MeshState {
             Err(refusal) => FrameBody::Refused(refusal),
         };
         let header = ours.header();
-        let said = peer_link::say(&mut stream, &header, &message).await;
+        let said = peer_link::send_handshake_frame(&mut stream, &header, &message).await;
         said.map_err(known)?;
         admitted.map_err(|refusal| known(LinkError::Refused(refusal)))?;
         Ok(HandshakenLink {
@@ -297,7 +304,7 @@ impl MeshState {
     }
 
     /// Answers a server that wants to found the cluster. Returns how the connection ended.
-    async fn answer_founder(&self, stream: &mut Stream, message: &BootstrapMessage) -> LinkError {
+    async fn answer_bootstrap(&self, stream: &mut Stream, message: &BootstrapMessage) -> LinkError {
         let (answer, ours) = {
             let admission = self.admission();
             let answer = admission.answer_founder(message);
@@ -309,16 +316,18 @@ impl MeshState {
                 said.err().unwrap_or(LinkError::Closed)
             }
             Err(refusal) => {
-                let said = peer_link::say(stream, &ours, &FrameBody::Refused(refusal)).await;
+                let said =
+                    peer_link::send_handshake_frame(stream, &ours, &FrameBody::Refused(refusal))
+                        .await;
                 said.err().unwrap_or(LinkError::Refused(refusal))
             }
         }
     }
 
     /// Keeps a connection to a peer for as long as it is a member.
-    async fn dial(self: Arc<Self>, peer: NodeId) {
+    async fn dial_loop(self: Arc<Self>, peer: NodeId) {
         let mut backoff = BACKOFF_MIN;
-        let me = self.published.now().me();
+        let me = self.published.current().me();
         // Which of the peer's addresses to use. It changes only when an attempt fails.
         let mut turn = 0;
         let mut outage = Outage::default();
@@ -330,19 +339,20 @@ impl MeshState {
                     continue;
                 }
             }
-            let address = lock(&self.contacts).address(&self.published.now(), peer, turn);
+            let address =
+                lock(&self.contacts).address_to_try(&self.published.current(), peer, turn);
             let Some(address) = address else {
                 lock(&self.dialed).remove(&peer);
                 return;
             };
-            let ended = match self.greet_called(peer, &address).await {
+            let ended = match self.handshake_outbound(peer, &address).await {
                 Ok(met) => {
                     (backoff, outage) = (BACKOFF_MIN, Outage::default());
-                    self.run(met).await
+                    self.run_link(met).await
                 }
                 Err(ended) => {
                     turn += 1;
-                    if ended.is_unreachable() && outage.is_due(clock::now()) {
+                    if ended.is_unreachable() && outage.record_failure(clock::now()) {
                         tracing::warn!(%peer, address, error = %ended, "a server can't be reached");
                     }
                     ended
@@ -351,18 +361,18 @@ impl MeshState {
             if matches!(ended, LinkError::Stopped(_)) {
                 return;
             }
-            self.report(Some(peer), &address, &ended).await;
+            self.report_link_end(Some(peer), &address, &ended).await;
             if let LinkError::Refused(forked @ HelloRefusal::Forked { .. }) = ended {
                 // The peer may not know that they are forked, because this server's configuration
                 // may look newer to it.
-                self.unwelcome(peer, forked).await;
+                self.on_refused_by(peer, forked).await;
             }
             clock::sleep(backoff).await;
             backoff = (backoff * 2).min(BACKOFF_MAX);
         }
     }
 
-    async fn greet_called(
+    async fn handshake_outbound(
         self: &Arc<Self>,
         peer: NodeId,
         address: &str,
@@ -370,9 +380,9 @@ impl MeshState {
         let mut stream = peer_link::dial(&self.dialer, address).await?;
         let ours = self.admission().hello(peer);
         let header = ours.header();
-        peer_link::say(&mut stream, &header, &FrameBody::Hello(ours)).await?;
+        peer_link::send_handshake_frame(&mut stream, &header, &FrameBody::Hello(ours)).await?;
         let mut input = BytesMut::new();
-        let heard = peer_link::hear_first(&mut stream, &mut input).await;
+        let heard = peer_link::receive_first_frame(&mut stream, &mut input).await;
         let heard = heard.map_err(|error| self.identify_refuser(peer, address, error));
         let FirstFrame::Hello(hello) = heard? else {
             return Err(LinkError::Order);
@@ -383,7 +393,8 @@ impl MeshState {
             admitted = Err(HelloRefusal::NotMe { expected, found });
         }
         if let Err(refusal) = admitted {
-            peer_link::say(&mut stream, &header, &FrameBody::Refused(refusal)).await?;
+            peer_link::send_handshake_frame(&mut stream, &header, &FrameBody::Refused(refusal))
+                .await?;
             return Err(LinkError::Refused(refusal));
         }
         Ok(HandshakenLink {
@@ -406,39 +417,39 @@ impl MeshState {
         let LinkError::Unwelcome { by, refusal } = error else {
             return error;
         };
-        let config = self.published.now();
+        let config = self.published.current();
         let is_member = by.cluster == peer::cluster_hash(config.cluster());
         // Every member knows which servers were removed.
         let is_removed = matches!(refusal, HelloRefusal::Removed { .. });
         if !is_member || by.from == peer || is_removed {
             return LinkError::Unwelcome { by, refusal };
         }
-        self.learn(by.from, address);
+        self.add_address(by.from, address);
         let (expected, found) = (by.from, peer);
         let refusal = HelloRefusal::NotMe { expected, found };
         LinkError::Unwelcome { by, refusal }
     }
 
     /// Passes the messages of the peer to the node until the connection ends.
-    async fn run(&self, met: HandshakenLink) -> LinkError {
-        let (hello, caller) = (met.hello, met.stream.caller().clone());
+    async fn run_link(&self, met: HandshakenLink) -> LinkError {
+        let (hello, caller) = (met.hello, met.stream.peer_identity().clone());
         let peer = hello.node;
         // The level may have been stored since the peer was admitted.
         if let Err(refusal) = hello.check_level(self.published.stored_level()) {
             return LinkError::Refused(refusal);
         }
         let (writer, mut reader) = duplex::split(met.stream, LIMITS);
-        let generation = self.link_up(hello, met.header, writer);
+        let generation = self.register_link(hello, met.header, writer);
         let heard = async {
-            self.sender.link(peer, true).await?;
+            self.sender.report_link_state(peer, true).await?;
             select! { biased;
-                heard = self.hear(hello, &mut reader, met.input) => heard,
-                () = self.loses_proof(peer, &caller) => Err(LinkError::Unproved),
+                heard = self.receive_loop(hello, &mut reader, met.input) => heard,
+                () = self.wait_cert_invalid(peer, &caller) => Err(LinkError::Unproved),
             }
         };
         let Err(ended) = heard.await;
-        if self.link_down(peer, generation)
-            && let Err(stopped) = self.sender.link(peer, false).await
+        if self.remove_link(peer, generation)
+            && let Err(stopped) = self.sender.report_link_state(peer, false).await
         {
             return stopped.into();
         }
@@ -448,9 +459,9 @@ impl MeshState {
     /// Waits until the peer's certificate is invalid, because its token key was dropped. Peers with
     /// the new key connect again at once. No server loses two connections together, also if all drop
     /// the key at the same time: the sum of the places of both ends differs for each of its peers.
-    async fn loses_proof(&self, peer: NodeId, caller: &PeerIdentity) {
-        caller.changes_from(&AuthenticatedUser::Server).await;
-        let config = self.published.now();
+    async fn wait_cert_invalid(&self, peer: NodeId, caller: &PeerIdentity) {
+        caller.wait_for_change(&AuthenticatedUser::Server).await;
+        let config = self.published.current();
         let place = |node| {
             let mut members = config.members().iter().zip(1_u32..);
             let found = members.find(|(member, _)| member.node == node);
@@ -459,7 +470,7 @@ impl MeshState {
         clock::sleep(UNPROVED_PAUSE * (place(peer) + place(config.me()))).await;
     }
 
-    async fn hear(
+    async fn receive_loop(
         &self,
         hello: Hello,
         reader: &mut ReadEnd,
@@ -469,14 +480,16 @@ impl MeshState {
         tracing::info!(%peer, "connected");
         lock(&self.refusals).forget(peer);
         loop {
-            let message = peer_link::hear_message(reader, &mut input, &hello).await?;
-            self.sender.said(peer, hello.boot, message).await?;
+            let message = peer_link::receive_message(reader, &mut input, &hello).await?;
+            self.sender
+                .send_peer_message(peer, hello.boot, message)
+                .await?;
         }
     }
 
     /// The latest connection to a peer replaces the previous one. The peer has opened it, and knows
     /// better whether the previous one still works.
-    fn link_up(&self, hello: Hello, header: FrameHeader, writer: WriteEnd) -> u64 {
+    fn register_link(&self, hello: Hello, header: FrameHeader, writer: WriteEnd) -> u64 {
         let (peer, mut links) = (hello.node, lock(&self.links));
         let generation = links.get(&peer).map_or(1, |link| link.generation + 1);
         let link = PeerLink {
@@ -486,13 +499,13 @@ impl MeshState {
             writer,
         };
         if let Some(old) = links.insert(peer, link) {
-            old.writer.hang_up();
+            old.writer.close();
         }
         generation
     }
 
     /// Removes a connection. Returns false if there is a newer one.
-    fn link_down(&self, peer: NodeId, generation: u64) -> bool {
+    fn remove_link(&self, peer: NodeId, generation: u64) -> bool {
         let mut links = lock(&self.links);
         let is_newest = links.get(&peer).map(|link| link.generation) == Some(generation);
         if is_newest {

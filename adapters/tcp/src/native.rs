@@ -35,7 +35,7 @@ const CONGESTED_ABOVE_BYTES: usize = 256 << 10;
 /// with a full socket would keep the thread for megabytes.
 const TURN_BYTES: usize = 8 << 10;
 /// How long a client at a port with TLS may take to authenticate.
-const PROOF_PATIENCE: Duration = Duration::from_secs(10);
+const AUTH_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long a client that sent invalid data may take to read the error.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 
@@ -47,11 +47,11 @@ pub async fn serve(
     sender: NodeSender,
     places: ConnectionLimit,
 ) {
-    serve_patiently(listener, config, (sender, places), PROOF_PATIENCE).await;
+    serve_with_timeout(listener, config, (sender, places), AUTH_TIMEOUT).await;
 }
 
 /// Like [`serve`], with `patience` as the timeout for authentication.
-pub(crate) async fn serve_patiently(
+pub(crate) async fn serve_with_timeout(
     listener: Listener,
     config: PublishedConfig,
     (sender, places): (NodeSender, ConnectionLimit),
@@ -60,20 +60,27 @@ pub(crate) async fn serve_patiently(
     let arrivals = ArrivalClock::start();
     loop {
         let (incoming, from) = listener.accept().await;
-        if !config.now().takes_clients() {
+        if !config.current().takes_clients() {
             tracing::debug!(%from, "a quorum-only server accepts no clients");
             continue;
         }
-        let Some(place) = places.take() else {
-            sender.refused().count(ConnectionRefusal::ClientsFull);
+        let Some(place) = places.try_acquire() else {
+            sender
+                .refused_connections()
+                .count(ConnectionRefusal::ClientsFull);
             let max = places.max();
             tracing::warn!(%from, "the limit of {max} native clients is reached: closing a new connection");
             continue;
         };
-        let (config, sender, refused) = (config.clone(), sender.clone(), sender.refused().clone());
+        let (config, sender, refused) = (
+            config.clone(),
+            sender.clone(),
+            sender.refused_connections().clone(),
+        );
         let arrivals = arrivals.clone();
         drop(spawn(async move {
-            match connection(incoming, from.ip(), (config, sender), arrivals, patience).await {
+            match serve_connection(incoming, from.ip(), (config, sender), arrivals, patience).await
+            {
                 Ok(()) => {}
                 Err(CloseReason::Stream(error)) => {
                     refused.count(ConnectionRefusal::ClientGarbage);
@@ -94,7 +101,10 @@ pub(crate) async fn serve_patiently(
 
 /// Closes all connections, forever, once this server `waits` for something. So clients go to
 /// another server.
-pub async fn turn_away(listener: &Listener, mut waits: watch::Receiver<String>) -> Infallible {
+pub async fn reject_while_waiting(
+    listener: &Listener,
+    mut waits: watch::Receiver<String>,
+) -> Infallible {
     let waits = async { waits.wait_for(|why| !why.is_empty()).await.is_ok() };
     if !waits.await {
         std::future::pending::<()>().await;
@@ -142,15 +152,15 @@ impl NativeConnection {
         from: IpAddr,
         conn: &tenure_host::Conn,
     ) {
-        let arrived = self.arrivals.earliest();
+        let arrived = self.arrivals.earliest_arrival();
         for IncomingRequest {
             number,
             mut request,
         } in asked
         {
-            name_holder(&mut request, from);
+            set_default_holder(&mut request, from);
             request.timing.arrived = Some(arrived);
-            if conn.request(number, request).is_err() {
+            if conn.try_submit(number, request).is_err() {
                 self.reply(number, &Reply::Failed(Failure::Busy));
             }
         }
@@ -160,10 +170,10 @@ impl NativeConnection {
     fn reply(&self, request: u64, reply: &Reply) {
         let mut connection = lock(&self.connection);
         let answer = |out: &mut BytesMut| {
-            connection.reply(&self.config.now(), request, reply, out);
+            connection.write_reply(&self.config.current(), request, reply, out);
         };
-        if !self.writer.say(answer) {
-            self.writer.hang_up();
+        if !self.writer.try_write(answer) {
+            self.writer.close();
         }
     }
 }
@@ -182,15 +192,15 @@ impl Replies for NativeConnection {
     }
 }
 
-async fn connection(
+async fn serve_connection(
     incoming: Incoming,
     from: IpAddr,
     (config, sender): (PublishedConfig, NodeSender),
     arrivals: ArrivalClock,
     patience: Duration,
 ) -> Result<(), CloseReason> {
-    let stream = incoming.greet().await?;
-    let caller = stream.caller().clone();
+    let stream = incoming.handshake().await?;
+    let caller = stream.peer_identity().clone();
     let user = caller.user();
     // A client without a certificate may still send an API key.
     let principal = user.principal();
@@ -202,8 +212,8 @@ async fn connection(
     }
     let (writer, mut reader) = duplex::split(stream, LIMITS);
     let mut hello = BytesMut::new();
-    let connection = ServerConnection::new(principal, &config.now(), &mut hello);
-    writer.say(|out| out.extend_from_slice(&hello));
+    let connection = ServerConnection::new(principal, &config.current(), &mut hello);
+    writer.try_write(|out| out.extend_from_slice(&hello));
     writer.flush();
     let shared = NativeConnection {
         connection: Arc::new(Mutex::new(connection)),
@@ -212,7 +222,7 @@ async fn connection(
         arrivals,
     };
     let conn = sender.open(Box::new(shared.clone())).await?;
-    let ended = read((&shared, &caller), &mut reader, (from, &conn), patience).await;
+    let ended = read_requests((&shared, &caller), &mut reader, (from, &conn), patience).await;
     conn.close().await;
     if matches!(ended, Err(CloseReason::Stream(_))) {
         let drained = clock::timeout(CLOSE_TIMEOUT, drain(&mut reader));
@@ -224,7 +234,7 @@ async fn connection(
 }
 
 /// Passes the client's requests to the node until the client disconnects.
-async fn read(
+async fn read_requests(
     (shared, caller): (&NativeConnection, &PeerIdentity),
     reader: &mut ReadEnd,
     (from, conn): (IpAddr, &tenure_host::Conn),
@@ -239,7 +249,7 @@ async fn read(
         let user = caller.user();
         let is_anonymous = {
             let mut connection = lock(&shared.connection);
-            connection.prove(user.principal());
+            connection.set_principal(user.principal());
             connection.is_anonymous()
         };
         deadline = deadline.filter(|_| is_anonymous);
@@ -253,10 +263,10 @@ async fn read(
                 }
                 continue; // the node has accepted its API key meanwhile
             }
-            () = caller.changes_from(&user) => {
+            () = caller.wait_for_change(&user) => {
                 let mut connection = lock(&shared.connection);
                 let user = caller.user();
-                connection.prove(user.principal());
+                connection.set_principal(user.principal());
                 if let AuthenticatedUser::Refused(why) = &user {
                     log_refused_credential(Some(from), why);
                 }
@@ -266,8 +276,8 @@ async fn read(
                 }
                 continue;
             }
-            () = shared.writer.drained() => {
-                conn.drained().await;
+            () = shared.writer.wait_drained() => {
+                conn.report_drained().await;
                 continue;
             }
             heard = reader.read(&mut input) => heard?,
@@ -279,11 +289,11 @@ async fn read(
         let mut read = Ok(());
         let take = |out: &mut BytesMut| {
             let mut connection = lock(&shared.connection);
-            connection.prove(caller.user().principal());
+            connection.set_principal(caller.user().principal());
             connection.set_time(clock::now());
-            read = connection.read(&shared.config.now(), &mut input, &mut asked, out);
+            read = connection.read_requests(&shared.config.current(), &mut input, &mut asked, out);
         };
-        if !shared.writer.say(take) {
+        if !shared.writer.try_write(take) {
             return Err(io::Error::from(io::ErrorKind::ConnectionAborted).into());
         }
         shared.submit(asked.drain(..), from, conn);
@@ -299,7 +309,7 @@ async fn read(
 
 /// Uses the client's address as the name of a holder that did not choose one. A session has a name
 /// already.
-fn name_holder(request: &mut Request, from: IpAddr) {
+fn set_default_holder(request: &mut Request, from: IpAddr) {
     request.from = Some(from);
     if let ClientRequest::Acquire(acquire) = &mut request.ask
         && acquire.holder.is_empty()

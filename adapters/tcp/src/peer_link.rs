@@ -15,9 +15,9 @@ use tenure_rt::net::{Dialer, Stream};
 /// How long a peer may be silent until its connection is closed. A peer pings many times a second.
 const SILENCE_MAX: Duration = Duration::from_secs(3);
 /// The timeout for connecting.
-const DIAL_PATIENCE: Duration = Duration::from_secs(1);
+const DIAL_TIMEOUT: Duration = Duration::from_secs(1);
 /// The timeout for the peer's hello.
-const HELLO_PATIENCE: Duration = Duration::from_secs(2);
+const HELLO_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Why a connection to a peer ended.
 #[derive(Debug, thiserror::Error)]
@@ -56,22 +56,21 @@ pub(crate) enum LinkError {
     Stopped(#[from] tenure_host::Stopped),
 }
 
-/// Adds a frame to the output.
-pub(crate) fn put(encoded: &EncodedFrame, out: &mut BytesMut) {
+pub(crate) fn append_frame(encoded: &EncodedFrame, out: &mut BytesMut) {
     for chunk in encoded.chunks() {
         out.extend_from_slice(chunk);
     }
 }
 
 /// Sends one of the first frames of a connection.
-pub(crate) async fn say(
+pub(crate) async fn send_handshake_frame(
     stream: &mut Stream,
     header: &FrameHeader,
     body: &FrameBody,
 ) -> Result<(), LinkError> {
     let mut output = BytesMut::new();
-    put(&peer::encode(header, body), &mut output);
-    let said = clock::timeout(HELLO_PATIENCE, stream.write_all(&mut output));
+    append_frame(&peer::encode(header, body), &mut output);
+    let said = clock::timeout(HELLO_TIMEOUT, stream.write_all(&mut output));
     Ok(said.await.ok_or(LinkError::Silent)??)
 }
 
@@ -80,7 +79,7 @@ pub(crate) async fn send_bootstrap(
     stream: &mut Stream,
     message: BootstrapMessage,
 ) -> Result<(), LinkError> {
-    say(
+    send_handshake_frame(
         stream,
         &peer::bootstrap_header(&message),
         &FrameBody::Bootstrap(message),
@@ -90,7 +89,7 @@ pub(crate) async fn send_bootstrap(
 
 /// Connects to a peer. The name is resolved each time, because its addresses may change.
 pub(crate) async fn dial(dialer: &Dialer, address: &str) -> Result<Stream, LinkError> {
-    Ok(dialer.dial(address, DIAL_PATIENCE).await?)
+    Ok(dialer.dial(address, DIAL_TIMEOUT).await?)
 }
 
 pub(crate) enum FirstFrame {
@@ -101,7 +100,7 @@ pub(crate) enum FirstFrame {
 }
 
 /// Receives the first frame. The data after it remains in `input`.
-pub(crate) async fn hear_first(
+pub(crate) async fn receive_first_frame(
     stream: &mut Stream,
     input: &mut BytesMut,
 ) -> Result<FirstFrame, LinkError> {
@@ -115,7 +114,7 @@ pub(crate) async fn hear_first(
             }
         }
     };
-    let frame = clock::timeout(HELLO_PATIENCE, frame);
+    let frame = clock::timeout(HELLO_TIMEOUT, frame);
     let Frame { header: by, body } = frame.await.ok_or(LinkError::Silent)??;
     match body {
         FrameBody::Hello(hello) => Ok(FirstFrame::Hello(hello)),
@@ -126,14 +125,14 @@ pub(crate) async fn hear_first(
 }
 
 /// Receives the next message after the peer's `hello`. The data after it remains in `input`.
-pub(crate) async fn hear_message(
+pub(crate) async fn receive_message(
     reader: &mut ReadEnd,
     input: &mut BytesMut,
     hello: &peer::Hello,
 ) -> Result<Message, LinkError> {
     loop {
         if let Some(Frame { header: by, body }) = peer::decode(input)? {
-            hello.check(&by)?;
+            hello.check_header(&by)?;
             return match body {
                 FrameBody::Message(message) => Ok(message),
                 FrameBody::Refused(refusal) => Err(LinkError::Unwelcome { by, refusal }),

@@ -35,7 +35,7 @@ impl Log for NoLog {
     fn seal(&mut self) -> io::Result<NoGroup> {
         Ok(NoGroup)
     }
-    fn promise(&mut self, _: Ballot, _: Option<Membership>) -> DiskJob<()> {
+    fn store_promise(&mut self, _: Ballot, _: Option<Membership>) -> DiskJob<()> {
         Box::new(|| Ok(()))
     }
     fn load(&mut self, _: Slot, _: Slot) -> DiskJob<Vec<Entry>> {
@@ -55,7 +55,7 @@ fn test(body: impl Future<Output = ()>) {
 }
 
 /// The answer of a server to these bytes, until it closes the connection. Fails if it does not.
-async fn says(address: &str, bytes: &[u8]) -> BytesMut {
+async fn exchange(address: &str, bytes: &[u8]) -> BytesMut {
     let address = address.parse().expect("it is an address");
     let mut stream = Stream::connect(address).await.expect("it listens");
     let sent = stream.write_all(&mut BytesMut::from(bytes)).await;

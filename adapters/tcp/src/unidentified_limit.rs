@@ -32,7 +32,7 @@ impl UnidentifiedConnections {
 impl UnidentifiedPermit {
     /// Waits until the other side identifies itself. Returns none if the connection has lost its
     /// place by then.
-    pub(crate) async fn hear<T>(self, hello: impl Future<Output = T>) -> Option<T> {
+    pub(crate) async fn wait_for_hello<T>(self, hello: impl Future<Output = T>) -> Option<T> {
         select! { biased;
             said = hello => Some(said),
             _ = self.0 => None,
@@ -58,8 +58,8 @@ mod tests {
             assert!(others.iter().all(|(_, was_full)| !was_full));
             let (last, was_full) = unidentified.admit();
             assert!(was_full);
-            assert_eq!(first.hear(pending::<()>()).await, None);
-            assert_eq!(last.hear(ready(7)).await, Some(7));
+            assert_eq!(first.wait_for_hello(pending::<()>()).await, None);
+            assert_eq!(last.wait_for_hello(ready(7)).await, Some(7));
             assert!(
                 !unidentified.admit().1,
                 "the authenticated client made room"

@@ -12,7 +12,7 @@ pub fn hash64(bytes: &[u8]) -> u64 {
 }
 
 /// The hash of `bytes` with a `seed`. It forms a chain if `seed` is the hash of the previous bytes.
-pub fn hash64_after(seed: u64, bytes: &[u8]) -> u64 {
+pub fn hash64_seeded(seed: u64, bytes: &[u8]) -> u64 {
     xxh3_64_with_seed(bytes, seed)
 }
 

@@ -292,10 +292,10 @@ pub struct Ballot {
 
 impl Ballot {
     /// Below every ballot that a server can own.
-    pub const ZERO: Self = Self::opening(Epoch::new(0));
+    pub const ZERO: Self = Self::epoch_floor(Epoch::new(0));
 
     /// Below every ballot that a server can own in `epoch`, and above those of all earlier epochs.
-    pub const fn opening(epoch: Epoch) -> Self {
+    pub const fn epoch_floor(epoch: Epoch) -> Self {
         Self {
             epoch,
             round: Round::new(0),
@@ -305,7 +305,7 @@ impl Ballot {
 
     /// The first ballot of `node` above `self`, in the same epoch.
     #[must_use]
-    pub const fn above(self, node: NodeId) -> Self {
+    pub const fn next_for(self, node: NodeId) -> Self {
         Self {
             epoch: self.epoch,
             round: self.round.next(),

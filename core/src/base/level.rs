@@ -27,7 +27,7 @@ impl Level {
     }
 
     /// Whether servers store this level before it begins.
-    pub const fn is_stored(self) -> bool {
+    pub const fn needs_storing(self) -> bool {
         self.0 >= Self::SENDER_TIME.0
     }
 

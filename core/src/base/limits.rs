@@ -18,7 +18,7 @@ pub const ZONE_NAME_BYTES_MAX: usize = 64;
 pub const CONFIG_BYTES_MAX: usize = 256 << 10;
 /// How long a server may know of a newer configuration without getting it, before it refuses
 /// clients.
-pub const CONFIG_PATIENCE: Duration = Duration::from_secs(1);
+pub const CONFIG_TIMEOUT: Duration = Duration::from_secs(1);
 /// Changes of the shared configuration that are remembered with their authors.
 pub const CONFIG_HISTORY_MAX: usize = 64;
 
@@ -106,9 +106,9 @@ pub const SNAPSHOT_WINDOW: u32 = 4;
 /// if the network had lost it, and its receiver asks again.
 pub const HELD_OUTPUTS_MAX: usize = 1024;
 /// How long a source of a snapshot may be silent before the receiver tries another one.
-pub const TRANSFER_PATIENCE: Duration = Duration::from_millis(500);
+pub const SNAPSHOT_SOURCE_TIMEOUT: Duration = Duration::from_millis(500);
 /// How long a server keeps an old snapshot for a peer that asks for nothing of it.
-pub const PIN_PATIENCE: Duration = Duration::from_secs(5);
+pub const PIN_TIMEOUT: Duration = Duration::from_secs(5);
 /// How many newer snapshots may become durable before a server drops an old one that a peer is
 /// fetching. The log since then stays too.
 pub const PIN_NEWER_MAX: u32 = 8;
@@ -142,7 +142,7 @@ pub const LEADERSHIP_BACKOFF_MAX: Duration = Duration::from_secs(15 * 60);
 pub const COMMIT_STALL: Duration = Duration::from_secs(2);
 /// How long a candidate or a leader waits for slow disks of its majority (rule 48). A promise takes
 /// four syncs.
-pub const DISK_PATIENCE: Duration = Duration::from_secs(8);
+pub const DISK_TIMEOUT: Duration = Duration::from_secs(8);
 /// How long the sync of a fast disk may hold up the node. Then a standby thread runs it.
 pub const SYNC_BLOCKS_MAX: Duration = Duration::from_millis(10);
 /// How long a forwarded command may be missing from the log before it is forwarded again.
@@ -151,13 +151,13 @@ pub const FORWARD_RETRY: Duration = Duration::from_millis(250);
 pub const LEADER_SILENCE: Duration = Duration::from_millis(300);
 /// How long a server may reach no leader before it ends and refuses requests that need one. An
 /// election takes less.
-pub const LEADER_PATIENCE: Duration = Duration::from_millis(2_500);
+pub const LEADERLESS_TIMEOUT: Duration = Duration::from_millis(2_500);
 /// Within this time a server that is cut off has ended all open requests.
 pub const CUT_OFF_NOTICE: Duration = Duration::from_secs(3);
 /// How many waits, and how many watches, a server ends or checks again in one step.
 pub const DISMISSALS_MAX: usize = 256;
 /// How long a request may wait for the log before its client gets "outcome unknown".
-pub const REQUEST_PATIENCE: Duration = Duration::from_secs(10);
+pub const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 /// The time after which the last group of the log is followed by an empty one (rule 12).
 pub const TRAILING_SEAL_AFTER: Duration = Duration::from_millis(10);
 
@@ -190,7 +190,7 @@ pub const IDENTIFIER_BYTES_MAX: usize = 1 << 10;
 /// a silent server.
 pub const GRACE_MS_MIN: u64 = 2_000;
 /// Servers whose connections keep one session alive. It is more than a client connects to.
-pub const HELD_UP_BY_MAX: usize = 16;
+pub const SESSION_SERVERS_MAX: usize = 16;
 
 /// The shortest ttl: twice the longest grace after a change of leader.
 pub const TTL_MS_MIN: u64 = 500;
@@ -218,7 +218,7 @@ pub const OFFER_MS: u64 = 5_000;
 pub const ANSWER_MS: u64 = 1_000;
 /// How long a client without a connection may take to ask again for its waiting claim or its static
 /// lock, in agreed time.
-pub const POSITION_KEPT: Duration = Duration::from_secs(30);
+pub const POSITION_RETENTION: Duration = Duration::from_secs(30);
 /// Requests that were answered with one static lock and are remembered. After more of them, the
 /// lock counts as known to its client.
 pub const ANSWERED_MAX: usize = 16;
@@ -239,7 +239,7 @@ pub const ENTRIES_MAX: u32 = 65_535;
 pub const TAKEN_MAX: usize = 64;
 /// Sessions ended by operators that a zone remembers. Their clients learn that an operator ended
 /// the session. Others only learn that it is gone.
-pub const KILLED_TOLD_MAX: usize = 64;
+pub const KILLED_SESSIONS_MAX: usize = 64;
 /// Waits that a search for a deadlock follows (rule 34).
 pub const DEADLOCK_VISITS_MAX: usize = 1000;
 /// Searches of full length for a deadlock in one entry, or a larger number of shorter ones. Claims
@@ -265,7 +265,7 @@ pub const SESSIONS_MAX: usize = 1 << 20;
 pub const EXPIRY_BATCH_MAX: usize = 256;
 /// From level 3 on, the keys that an entry ends or serves before so many commands. So a backlog delays
 /// a few commands little, and still keeps up with many.
-pub const fn keys_before(commands: usize) -> usize {
+pub const fn key_budget_for_commands(commands: usize) -> usize {
     if commands == 0 { 96 } else { 32 + commands }
 }
 /// From level 3 on, the time from an entry that leaves work over to the next one, unless a command comes.
@@ -298,7 +298,7 @@ pub const AHEAD_SHOWN_MAX: usize = 16;
 /// Recent grants of a lock from which its waiting time is estimated.
 pub const PACE_GRANTS: usize = 16;
 /// Events that are searched for recent grants, for all locks of a claim together.
-pub const PACE_LOOKS_MAX: usize = 2_000;
+pub const PACE_EVENTS_MAX: usize = 2_000;
 /// Clients of one server that watch locks.
 pub const WATCHES_MAX: usize = 16 << 10;
 /// The longest wait of a `WATCH` at a server. After that the client asks again, at a server that
@@ -339,7 +339,7 @@ pub const ZONE_ITEM_BYTES_MAX: usize = 256 << 20;
 pub const SELECTORS_MAX: usize = 256;
 /// Such combinations for which a zone remembers the channels that they reject: all that wait, and some
 /// that do not.
-pub const WORKER_KINDS_KEPT: usize = SELECTORS_MAX + 64;
+pub const WORKER_KINDS_MAX: usize = SELECTORS_MAX + 64;
 /// Steps of the searches for channels in one entry, of which one zone gets half. A step skips a channel
 /// for good (rule 42).
 pub const SEARCH_STEPS_MAX: usize = 384;
@@ -352,7 +352,7 @@ pub const RETRY_FIRST: Duration = Duration::from_secs(1);
 /// The longest pause between two attempts of an item.
 pub const RETRY_MAX: Duration = Duration::from_secs(5 * 60);
 /// How long an item is kept after its last attempt failed.
-pub const FAILED_KEPT: Duration = Duration::from_secs(7 * 24 * 3600);
+pub const FAILED_ITEM_RETENTION: Duration = Duration::from_secs(7 * 24 * 3600);
 /// Holders shown in a refusal.
 pub const BLOCKERS_SHOWN_MAX: usize = 3;
 /// Holders that are searched for those to show, since some may be expired and not yet removed.
@@ -370,7 +370,7 @@ pub const HOLDERS_SHOWN_MAX: usize = 100;
 pub const WAITERS_SHOWN_MAX: usize = 100;
 
 /// The most items in a fair queue that takes `most` from any lane.
-pub const fn with_reserve(most: usize) -> usize {
+pub const fn capacity_with_reserve(most: usize) -> usize {
     most + most / 4
 }
 
@@ -388,12 +388,12 @@ const _: () = {
             < COMMAND_BYTES_MAX
     );
     assert!(ITEM_BYTES_MAX + PAIRS_BYTES_MAX + PRINCIPAL_BYTES_MAX < COMMAND_BYTES_MAX);
-    assert!(with_reserve(PENDING_MAX) < COMMAND_ID_WINDOW);
+    assert!(capacity_with_reserve(PENDING_MAX) < COMMAND_ID_WINDOW);
     // Commands overtake each other in the leader's queue.
-    assert!(3 * with_reserve(PROPOSALS_MAX) < COMMAND_ID_WINDOW);
+    assert!(3 * capacity_with_reserve(PROPOSALS_MAX) < COMMAND_ID_WINDOW);
     // A request can take effect only while its key is remembered.
     assert!(
-        KEY_RETRY_MAX.as_nanos() + REQUEST_PATIENCE.as_nanos()
+        KEY_RETRY_MAX.as_nanos() + REQUEST_TIMEOUT.as_nanos()
             < Duration::from_millis(DEDUPE_MS).as_nanos()
     );
     // A grant stores each of them in two bytes.
@@ -402,7 +402,7 @@ const _: () = {
     assert!(PING_INTERVAL.as_millis() * 3 < ELECTION_TIMEOUT.as_millis());
     // A server notices each of the two times at its next ping.
     assert!(
-        LEADER_SILENCE.as_millis() + LEADER_PATIENCE.as_millis() + 2 * PING_INTERVAL.as_millis()
+        LEADER_SILENCE.as_millis() + LEADERLESS_TIMEOUT.as_millis() + 2 * PING_INTERVAL.as_millis()
             < CUT_OFF_NOTICE.as_millis()
     );
     assert!(CHECK_QUORUM.as_millis() >= ELECTION_TIMEOUT.as_millis());

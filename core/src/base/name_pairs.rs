@@ -21,7 +21,7 @@ pub(crate) struct RawPair<'a> {
 }
 
 /// The number of bytes of a value with this tag. `None` if a zero ends the value.
-pub(crate) const fn width(tag: u8) -> Option<usize> {
+pub(crate) const fn value_width(tag: u8) -> Option<usize> {
     match tag {
         1 | 5 => Some(1),
         2 | 6 => Some(2),
@@ -60,11 +60,11 @@ fn split_text(bytes: &[u8]) -> Option<(&[u8], &[u8])> {
 impl<'a> RawPair<'a> {
     /// Removes the first pair from the bytes of a key that was checked before.
     #[inline]
-    pub(crate) fn take(bytes: &mut &'a [u8]) -> Option<Self> {
+    pub(crate) fn take_first(bytes: &mut &'a [u8]) -> Option<Self> {
         let (name, rest) = split_text(bytes)?;
         let (&tag, rest) = rest.split_first()?;
         let value;
-        (value, *bytes) = match width(tag) {
+        (value, *bytes) = match value_width(tag) {
             Some(width) => rest.split_at_checked(width)?,
             None => split_text(rest)?,
         };
@@ -72,24 +72,24 @@ impl<'a> RawPair<'a> {
     }
 
     /// The pairs of a key that was checked before, ordered by name.
-    pub(crate) fn all(mut bytes: &'a [u8]) -> impl Iterator<Item = Self> + Clone {
-        core::iter::from_fn(move || Self::take(&mut bytes))
+    pub(crate) fn parse_all(mut bytes: &'a [u8]) -> impl Iterator<Item = Self> + Clone {
+        core::iter::from_fn(move || Self::take_first(&mut bytes))
     }
 
     /// The pair with this escaped name, in a key that was checked before.
-    pub(crate) fn named(bytes: &'a [u8], name: &[u8]) -> Option<Self> {
-        Self::all(bytes).find(|pair| pair.name == name)
+    pub(crate) fn find(bytes: &'a [u8], name: &[u8]) -> Option<Self> {
+        Self::parse_all(bytes).find(|pair| pair.name == name)
     }
 
     /// A pair with a string. Name and text have no zero byte, or are escaped.
-    pub(crate) const fn text(name: &'a str, value: &'a [u8]) -> Self {
+    pub(crate) const fn from_text(name: &'a str, value: &'a [u8]) -> Self {
         let (name, tag) = (name.as_bytes(), STRING);
         Self { name, tag, value }
     }
 
     /// Whether a key has this pair, with the same type and value.
     pub(crate) fn is_in(self, key: &[u8]) -> bool {
-        RawPair::named(key, self.name) == Some(self)
+        RawPair::find(key, self.name) == Some(self)
     }
 
     /// The pair's string. Empty if its value has another type.
@@ -98,18 +98,18 @@ impl<'a> RawPair<'a> {
         text.flatten().unwrap_or_default()
     }
 
-    /// The number of bytes that [`Self::write`] appends.
-    pub(crate) fn size(self) -> usize {
-        self.name.len() + 2 + self.value.len() + usize::from(width(self.tag).is_none())
+    /// The number of bytes that [`Self::encode`] appends.
+    pub(crate) fn encoded_len(self) -> usize {
+        self.name.len() + 2 + self.value.len() + usize::from(value_width(self.tag).is_none())
     }
 
     /// Appends the canonical bytes of the pair.
     #[inline]
-    pub(crate) fn write(self, out: &mut Vec<u8>) {
+    pub(crate) fn encode(self, out: &mut Vec<u8>) {
         out.extend_from_slice(self.name);
         out.extend([0, self.tag]);
         out.extend_from_slice(self.value);
-        if width(self.tag).is_none() {
+        if value_width(self.tag).is_none() {
             out.push(0);
         }
     }

@@ -86,7 +86,7 @@ impl SessionText {
 impl fmt::Display for SessionText {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}.", self.session.to_hex())?;
-        write_digits(f, &self.secret.0)
+        write_hex(f, &self.secret.0)
     }
 }
 
@@ -98,12 +98,12 @@ pub fn from_hex<const N: usize>(digits: &str) -> Option<[u8; N]> {
     let mut bytes = [0; N];
     for (byte, pair) in bytes.iter_mut().zip(digits.as_bytes().chunks_exact(2)) {
         let [high, low] = pair else { return None };
-        *byte = (digit(*high)? << 4) | digit(*low)?;
+        *byte = (parse_hex_digit(*high)? << 4) | parse_hex_digit(*low)?;
     }
     Some(bytes)
 }
 
-fn digit(letter: u8) -> Option<u8> {
+fn parse_hex_digit(letter: u8) -> Option<u8> {
     let value = char::from(letter).to_digit(16)?;
     u8::try_from(value).ok()
 }
@@ -111,7 +111,7 @@ fn digit(letter: u8) -> Option<u8> {
 impl fmt::Display for TokenText {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}.", self.fence)?;
-        write_digits(f, &self.token.0)?;
+        write_hex(f, &self.token.0)?;
         match &self.key {
             Some(key) => write!(f, ".{key}"),
             None => Ok(()),
@@ -121,7 +121,7 @@ impl fmt::Display for TokenText {
 
 /// Writes hex digits with one call for each 32 bytes. One call for each byte would cost more than
 /// the rest of an answer.
-fn write_digits(f: &mut fmt::Formatter<'_>, bytes: &[u8]) -> fmt::Result {
+fn write_hex(f: &mut fmt::Formatter<'_>, bytes: &[u8]) -> fmt::Result {
     for bytes in bytes.chunks(32) {
         let mut digits = [0; 64];
         for (pair, byte) in digits.chunks_exact_mut(2).zip(bytes) {

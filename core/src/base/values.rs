@@ -11,7 +11,7 @@ mod path;
 
 pub use address::{Address, AddressError};
 pub use duration::{DurationError, ParsedDuration};
-pub use invisible_chars::{has_invisible, with_invisibility};
+pub use invisible_chars::{has_invisible, mark_invisible_chars};
 pub use invitation::Invitation;
 pub use path::{PathError, check_path};
 
@@ -37,7 +37,7 @@ pub enum TextError {
 }
 
 /// Returns the text in the bytes of a file or a request, without a byte order mark.
-pub fn text(bytes: &[u8]) -> Result<&str, TextError> {
+pub fn decode_text(bytes: &[u8]) -> Result<&str, TextError> {
     if bytes.starts_with(&[0xff, 0xfe]) || bytes.starts_with(&[0xfe, 0xff]) {
         return Err(TextError::Utf16);
     }
@@ -52,7 +52,7 @@ pub fn text(bytes: &[u8]) -> Result<&str, TextError> {
 /// Removes what copying, quoting and saving leave around a value: spaces, line ends, a byte order
 /// mark, quotes. Use it only for values that never start or end with these, such as numbers and
 /// secrets.
-pub fn bare(text: &str) -> &str {
+pub fn trim_pasted(text: &str) -> &str {
     const AROUND: &str = "\"'\u{201c}\u{201d}\u{2018}\u{2019}\u{feff}\u{200b}\u{2060}";
     text.trim_matches(|letter: char| {
         !letter.is_ascii_alphanumeric()
@@ -61,8 +61,8 @@ pub fn bare(text: &str) -> &str {
 }
 
 /// The usual spelling of a keyword: in lower case, with `-` between its words.
-pub fn keyword(text: &str) -> Cow<'_, str> {
-    let text = bare(text);
+pub fn normalize_keyword(text: &str) -> Cow<'_, str> {
+    let text = trim_pasted(text);
     match text.contains(|letter: char| letter.is_ascii_uppercase() || letter == '_') {
         true => text.to_ascii_lowercase().replace('_', "-").into(),
         false => text.into(),
@@ -71,23 +71,26 @@ pub fn keyword(text: &str) -> Cow<'_, str> {
 
 /// Whether a text is one of the words for a duration or a maximum without a bound.
 pub fn is_unbounded(text: &str) -> bool {
-    matches!(&*keyword(text), "none" | "forever" | "unlimited" | "never")
+    matches!(
+        &*normalize_keyword(text),
+        "none" | "forever" | "unlimited" | "never"
+    )
 }
 
 /// Whether a text is one of the words for the longest wait. `none` and `never` could also mean no
 /// wait at all.
 pub fn is_longest_wait(text: &str) -> bool {
-    matches!(&*keyword(text), "forever" | "unlimited")
+    matches!(&*normalize_keyword(text), "forever" | "unlimited")
 }
 
 /// Quotes a text as one word of a shell.
-pub fn quoted(word: &str) -> String {
+pub fn shell_quote(word: &str) -> String {
     format!("'{}'", word.replace('\'', r"'\''"))
 }
 
 /// Reads a boolean: `true`, `yes`, `on` or `1`, and their opposites, in upper or lower case.
-pub fn flag(text: &str) -> Option<bool> {
-    let text = bare(text);
+pub fn parse_bool(text: &str) -> Option<bool> {
+    let text = trim_pasted(text);
     let is_one = |of: &[&str]| of.iter().any(|word| text.eq_ignore_ascii_case(word));
     let is_true = is_one(&["true", "yes", "on", "1"]);
     (is_true || is_one(&["false", "no", "off", "0"])).then_some(is_true)
@@ -95,8 +98,8 @@ pub fn flag(text: &str) -> Option<bool> {
 
 /// Reads a whole number. `5.0` is accepted too, because some programs write all numbers with a
 /// fraction.
-pub fn number<T: FromStr>(text: &str) -> Option<T> {
-    let text = bare(text);
+pub fn parse_integer<T: FromStr>(text: &str) -> Option<T> {
+    let text = trim_pasted(text);
     let whole = text.split_once('.').filter(|(_, rest)| {
         let has_digits = !rest.is_empty();
         has_digits && rest.bytes().all(|digit| digit == b'0')

@@ -16,22 +16,21 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 impl Client {
-    /// Handles an answer of a server.
-    pub(super) fn heard(&mut self, id: RequestId, reply: ServerMessage) {
+    pub(super) fn on_response(&mut self, id: RequestId, reply: ServerMessage) {
         if let ServerMessage::Hello { cluster, .. } = &reply {
             let meant = self.settings.cluster.unwrap_or(*cluster);
-            self.nearest.belongs_to(meant);
+            self.nearest.set_cluster(meant);
             return match meant == *cluster {
-                true => self.greeted(),
+                true => self.on_hello(),
                 false => self.drop_link(),
             };
         }
         if reply == ServerMessage::Pong
-            && let Some(sent) = self.link.answered(id)
+            && let Some(sent) = self.link.take_ping_sent_at(id)
         {
-            return self.session_is_near(sent);
+            return self.extend_connected_session(sent);
         }
-        if self.waits(id, &reply) {
+        if self.handle_if_queued(id, &reply) {
             return;
         }
         let Some(pending) = self.pending.remove(&id) else {
@@ -44,21 +43,21 @@ impl Client {
             self.expect_final_answer(claim);
         }
         if let ServerMessage::Rejected(no) = reply {
-            self.rejected(id, pending, no);
-            self.settled(id, seq);
+            self.on_rejected(id, pending, no);
+            self.on_request_settled(id, seq);
         } else {
             if proves_quorum(&reply) {
-                self.quorum_serves();
+                self.on_quorum_confirmed();
             }
-            self.settled(id, seq);
-            self.accepted(id, &pending, reply);
+            self.on_request_settled(id, seq);
+            self.on_success(id, &pending, reply);
         }
     }
 
     /// Handles an answer that cannot be decoded. A later version may answer a question in a form
     /// that this one does not know. Then only that question fails. Otherwise the client drops the
     /// connection.
-    pub(super) fn garbled(&mut self, error: AnswerError) {
+    pub(super) fn on_undecodable_response(&mut self, error: AnswerError) {
         let AnswerError::Answer { id, .. } = error else {
             return self.drop_link();
         };
@@ -88,13 +87,13 @@ impl Client {
             by: Vec::new(),
             slot: None,
         };
-        self.settled(id, pending.seq());
-        self.finish(pending.kind, Err(Failed::Rejected(no)));
+        self.on_request_settled(id, pending.seq());
+        self.finish_request(pending.kind, Err(Failed::Rejected(no)));
     }
 
     /// Notes that a claim waits, and returns whether the answer says so. The final answer follows
     /// later.
-    fn waits(&mut self, id: RequestId, reply: &ServerMessage) -> bool {
+    fn handle_if_queued(&mut self, id: RequestId, reply: &ServerMessage) -> bool {
         let ServerMessage::Decided {
             answer: Answer::Queued { ticket, .. } | Answer::Offered { ticket },
             ..
@@ -108,7 +107,7 @@ impl Client {
             let first = pending.ticket.replace(ticket).is_none();
             if first && pending.kind == RequestPurpose::Quiet {
                 let is_of_session = pending.seq().is_some();
-                self.leave_queue(id, ticket, is_of_session);
+                self.cancel_abandoned_claim(id, ticket, is_of_session);
             }
         }
         true
@@ -121,63 +120,63 @@ impl Client {
             return;
         };
         (pending.is_queued, pending.sent) = (false, pending.sent.and(Some(self.now)));
-        self.wake_by(self.now.plus(self.settings.share()));
+        self.schedule_wake(self.now.plus(self.settings.attempt_timeout()));
     }
 
     /// Releases a grant whose caller has given up the call.
     fn release_unwanted(&mut self, ask: &ClientRequest, (grant, token): (&Grant, Token)) {
         // A caller that gave up a conversion holds neither the old nor the new grant.
         if let ClientRequest::Convert(convert) = ask {
-            drop(self.lose(convert.fence, Loss::Converted));
+            drop(self.lose_grant(convert.fence, Loss::Converted));
         }
-        self.release_quietly(Proof::of(grant, token), grant.entered > 0);
+        self.release_in_background(Proof::of(grant, token), grant.entered > 0);
     }
 
-    fn accepted(&mut self, id: RequestId, pending: &PendingRequest, reply: ServerMessage) {
+    fn on_success(&mut self, id: RequestId, pending: &PendingRequest, reply: ServerMessage) {
         let sent = pending.first_sent.unwrap_or(self.now);
         if let ClientRequest::Convert(convert) = &pending.ask {
-            self.no_more_converting(convert.fence, id);
+            self.finish_conversion(convert.fence, id);
         }
         if let ServerMessage::SessionContents {
             contents, tokens, ..
         } = &reply
         {
-            self.regained(sent, (contents, tokens));
+            self.adopt_resumed_grants(sent, (contents, tokens));
         }
         if let ServerMessage::Resumed { .. } = reply {
-            return self.session_resumed();
+            return self.on_session_resumed();
         }
         if let (RequestPurpose::Renewal(fence), ServerMessage::Verdict(_, verdict)) =
             (pending.kind, &reply)
         {
-            if self.no_more_renewing(fence, id) {
-                self.left(sent, verdict);
+            if self.finish_renewal(fence, id) {
+                self.on_grant_verified(sent, verdict);
             }
             return;
         }
         let ServerMessage::Decided { answer, token, .. } = &reply else {
-            return self.finish(pending.kind, Ok(reply));
+            return self.finish_request(pending.kind, Ok(reply));
         };
         match (answer, *token) {
             (Answer::SessionOpened { session, ttl_ms }, Some(secret)) => {
                 let session = *session;
-                self.session_opened(sent, SessionText { session, secret }, *ttl_ms);
+                self.on_session_opened(sent, SessionText { session, secret }, *ttl_ms);
             }
             (Answer::KeptAlive { ttl_ms, taken, .. }, _) => {
                 self.session.keeping = None;
-                self.session_kept(sent, *ttl_ms, taken);
+                self.on_session_kept_alive(sent, *ttl_ms, taken);
             }
             (Answer::Renewed { .. }, _) => self.on_renewed((id, pending.kind), sent, reply),
             (Answer::Granted(grant), Some(token)) => match pending.kind {
                 RequestPurpose::Call(_) if pending.terms.by_proof => {
-                    self.finish(pending.kind, Ok(reply))
+                    self.finish_request(pending.kind, Ok(reply))
                 }
                 RequestPurpose::Call(call) => {
                     let granted = (&grant.clone(), token);
                     if let ClientRequest::Convert(convert) = &pending.ask {
-                        return self.converted((convert.fence, call), granted, reply);
+                        return self.on_converted((convert.fence, call), granted, reply);
                     }
-                    self.granted(sent, (call, pending.terms.renew), granted, reply);
+                    self.on_granted(sent, (call, pending.terms.renew), granted, reply);
                 }
                 RequestPurpose::Quiet
                 | RequestPurpose::Open
@@ -188,10 +187,10 @@ impl Client {
                 }
             },
             (Answer::SessionClosed { session }, _) => {
-                self.session_closed(*session);
-                self.finish(pending.kind, Ok(reply));
+                self.on_session_closed(*session);
+                self.finish_request(pending.kind, Ok(reply));
             }
-            _ => self.finish(pending.kind, Ok(reply)),
+            _ => self.finish_request(pending.kind, Ok(reply)),
         }
     }
 
@@ -215,29 +214,29 @@ impl Client {
         else {
             return;
         };
-        self.finish(kind, Ok(reply));
-        if self.no_more_renewing(fence, id) {
-            self.renewed(sent, fence, (ttl_ms, revoked_ms), renewal);
+        self.finish_request(kind, Ok(reply));
+        if self.finish_renewal(fence, id) {
+            self.extend_lease(sent, fence, (ttl_ms, revoked_ms), renewal);
         }
     }
 
     /// Sends a request again later. One that was late is in time with the index of the refusal.
-    fn retry(&mut self, id: RequestId, mut pending: PendingRequest, no: Rejection) {
+    fn schedule_retry(&mut self, id: RequestId, mut pending: PendingRequest, no: Rejection) {
         let has_new_index = no.code == codes::LATE.number && no.slot != pending.sent_after;
-        pending.put_off(no);
+        pending.on_postponed(no);
         let again_at = match has_new_index {
             true => self.now,
             false => self.now.plus(self.backoff(pending.tries)),
         };
         pending.again_at = Some(again_at);
-        self.wake_by(again_at);
+        self.schedule_wake(again_at);
         self.pending.insert(id, pending);
     }
 
-    fn rejected(&mut self, id: RequestId, mut pending: PendingRequest, mut no: Rejection) {
+    fn on_rejected(&mut self, id: RequestId, mut pending: PendingRequest, mut no: Rejection) {
         let now = self.now;
         let code = no.code;
-        let later = is_for_now(code);
+        let later = is_transient(code);
         // A refusal about an earlier session says nothing about the current one.
         let (of, current) = (pending.session(), self.session.id());
         let is_of_current = current.is_some() && (of.is_none() || of == current);
@@ -248,96 +247,101 @@ impl Client {
             RequestPurpose::KeepAlive => {
                 self.session.keeping = None;
                 match gone {
-                    true => self.session_gone(loss),
-                    false => self.session_not_kept(),
+                    true => self.on_session_lost(loss),
+                    false => self.retry_keep_alive_later(),
                 }
             }
             RequestPurpose::Resume if later => self.rejoin_at(now.plus(Duration::from_millis(50))),
             // The session's grants live until its ttl ends, and an operator may restore the user's
             // rights.
-            RequestPurpose::Resume if is_of_rights(code) => {
+            RequestPurpose::Resume if is_rights_refusal(code) => {
                 self.rejoin_at(now.plus(Duration::from_secs(1)))
             }
-            RequestPurpose::Resume => self.session_gone(loss),
+            RequestPurpose::Resume => self.on_session_lost(loss),
             RequestPurpose::Renewal(fence) => {
-                let later = later || is_of_rights(code);
-                let counts = self.no_more_renewing(fence, id);
+                let later = later || is_rights_refusal(code);
+                let counts = self.finish_renewal(fence, id);
                 match later || self.is_being_converted(fence) {
-                    true => self.not_renewed(fence),
-                    false if counts => drop(self.lose(fence, Loss::Refused)),
+                    true => self.retry_renewal_later(fence),
+                    false if counts => drop(self.lose_grant(fence, Loss::Refused)),
                     false => {}
                 }
             }
-            RequestPurpose::Open if !later => self.session_refused(&no),
+            RequestPurpose::Open if !later => self.on_session_refused(&no),
             RequestPurpose::Open | RequestPurpose::Call(_) | RequestPurpose::Quiet if later => {
-                self.retry(id, pending, no)
+                self.schedule_retry(id, pending, no)
             }
             RequestPurpose::Open | RequestPurpose::Call(_) | RequestPurpose::Quiet => {
-                let in_doubt = pending.is_doubtful && !speaks_of_all(now, &pending, &no);
+                let in_doubt =
+                    pending.is_doubtful && !is_final_for_all_attempts(now, &pending, &no);
                 if in_doubt {
                     no.outcome = Outcome::Unknown;
                 }
                 match pending.terms.aside.take() {
                     Some(hold) if pending.kind != RequestPurpose::Quiet && !in_doubt => {
-                        self.take_back(*hold);
+                        self.on_transfer_refused(*hold);
                     }
-                    aside => self.give_up_aside(aside),
+                    aside => self.release_in_doubt_transfer(aside),
                 }
-                self.refused(&pending.ask, id, code);
+                self.apply_refusal(&pending.ask, id, code);
                 let failed = match gone {
                     true => Failed::SessionLost,
                     false => Failed::Rejected(no),
                 };
-                self.finish(pending.kind, Err(failed));
+                self.finish_request(pending.kind, Err(failed));
                 if gone {
-                    self.session_gone(loss);
+                    self.on_session_lost(loss);
                 }
             }
         }
         if is_service_gone(code) {
             self.drop_link();
-        } else if is_full(code) {
-            self.refused_as_full();
+        } else if is_server_full(code) {
+            self.on_server_full();
         } else if is_log_asked {
-            self.quorum_serves();
+            self.on_quorum_confirmed();
         }
     }
 
     /// Handles what a refusal means for the grant or session of the request. A refused renewal
     /// means that the grant is lost, unless a conversion may have replaced it. A refused conversion
     /// leaves the grant as it was, if it was held. A session stays open if closing it was refused.
-    fn refused(&mut self, ask: &ClientRequest, id: RequestId, code: u16) {
+    fn apply_refusal(&mut self, ask: &ClientRequest, id: RequestId, code: u16) {
         let mut over = None;
         if let ClientRequest::CloseSession { .. } = ask {
             self.session.set_closing(false);
         }
         if let ClientRequest::Renew { proof, .. } = ask {
-            let counts = self.no_more_renewing(proof.fence, id);
+            let counts = self.finish_renewal(proof.fence, id);
             over = (counts && !self.is_being_converted(proof.fence)).then_some(proof.fence);
         }
         if let ClientRequest::Transfer { proof, .. } = ask {
             over = (code == codes::NOT_HELD.number).then_some(proof.fence);
         }
         if let ClientRequest::Convert(convert) = ask {
-            self.no_more_converting(convert.fence, id);
+            self.finish_conversion(convert.fence, id);
             // The grant may also have become another one whose answer was lost, and which has
             // ended.
             let is_over = code == codes::NOT_HELD.number || code == codes::OVER.number;
             over = is_over.then_some(convert.fence);
         }
         if let Some(fence) = over {
-            drop(self.lose(fence, Loss::Refused));
+            drop(self.lose_grant(fence, Loss::Refused));
         }
     }
 
-    pub(super) fn finish(&mut self, kind: RequestPurpose, result: Result<ServerMessage, Failed>) {
+    pub(super) fn finish_request(
+        &mut self,
+        kind: RequestPurpose,
+        result: Result<ServerMessage, Failed>,
+    ) {
         if let RequestPurpose::Call(call) = kind {
-            self.answer(call, result);
+            self.complete_call(call, result);
         }
     }
 
     /// Ends a call with its result, once.
-    pub(super) fn answer(&mut self, call: CallId, result: Result<ServerMessage, Failed>) {
+    pub(super) fn complete_call(&mut self, call: CallId, result: Result<ServerMessage, Failed>) {
         if self.calls.remove(&call).is_some() {
             self.out.push(Output::Answer { call, result });
         }
@@ -347,7 +351,7 @@ impl Client {
 /// Whether a refusal is final for all attempts of a request, including those whose answers were
 /// lost. It is if the log refused it and remembers the request: for long if it has a number in its
 /// session, and for a while if it has a key. A request with neither can be repeated without harm.
-fn speaks_of_all(now: HostTime, pending: &PendingRequest, no: &Rejection) -> bool {
+fn is_final_for_all_attempts(now: HostTime, pending: &PendingRequest, no: &Rejection) -> bool {
     let is_remembered = match (pending.client, pending.first_sent) {
         (Some(command::RetryIdentity::Key(_)), Some(sent)) => {
             now.since(sent) < Duration::from_millis(DEDUPE_MS)
@@ -386,7 +390,7 @@ const fn is_ticket_gone(reply: &ServerMessage) -> bool {
 }
 
 /// Whether the server refuses because it is full. Another one may have room.
-const fn is_full(code: u16) -> bool {
+const fn is_server_full(code: u16) -> bool {
     code == codes::BUSY.number || code == codes::DISK_FULL.number
 }
 
@@ -398,13 +402,13 @@ const fn is_service_gone(code: u16) -> bool {
 }
 
 /// Whether the refusal concerns the user's rights instead of the request.
-const fn is_of_rights(code: u16) -> bool {
+const fn is_rights_refusal(code: u16) -> bool {
     code == codes::UNAUTHENTICATED.number || code == codes::FORBIDDEN.number
 }
 
 /// Whether another attempt, or another server, may succeed. The client then tries again by itself.
-const fn is_for_now(code: u16) -> bool {
-    is_full(code)
+const fn is_transient(code: u16) -> bool {
+    is_server_full(code)
         || is_service_gone(code)
         || code == codes::LATE.number
         || code == codes::TOO_FAST.number

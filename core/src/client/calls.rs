@@ -3,7 +3,8 @@
 use super::link::LinkPhase;
 use super::pending::{PendingRequest, RequestOptions, RequestPurpose};
 use super::{
-    CALLS_MAX, CallId, Client, ClientCall, Failed, HOLDS_MAX, HeldGrant, Loss, Output, PENDING_MAX,
+    CALLS_MAX, CallId, Client, ClientCall, Failed, HELD_GRANTS_MAX, HeldGrant, Loss, Output,
+    PENDING_MAX,
 };
 use crate::base::ids::{RequestId, TicketId};
 use crate::base::limits::{
@@ -22,49 +23,49 @@ use core::time::Duration;
 
 impl Client {
     /// Starts a call of the caller.
-    pub(super) fn call(&mut self, call: CallId, want: ClientCall) {
+    pub(super) fn on_call(&mut self, call: CallId, want: ClientCall) {
         assert!(!self.calls.contains_key(&call), "a call id is used once");
-        if let Err(failed) = self.start(call, want) {
+        if let Err(failed) = self.start_call(call, want) {
             let result = Err(failed);
             self.out.push(Output::Answer { call, result });
         }
     }
 
-    fn start(&mut self, call: CallId, want: ClientCall) -> Result<(), Failed> {
-        if self.has_no_room_for(&want) {
+    fn start_call(&mut self, call: CallId, want: ClientCall) -> Result<(), Failed> {
+        if self.is_at_capacity_for(&want) {
             return Err(Failed::Busy);
         }
-        if let Some(what) = out_of_bounds(&want) {
+        if let Some(what) = find_limit_violation(&want) {
             return Err(Failed::Invalid(what));
         }
         let mut terms = RequestOptions {
-            counts: matches!(&want, ClientCall::Ask(ask) if must_count(ask)),
+            counts: matches!(&want, ClientCall::Ask(ask) if needs_dedup(ask)),
             ..RequestOptions::default()
         };
-        let ask = self.ask_for(want, &mut terms)?;
+        let ask = self.request_for_call(want, &mut terms)?;
         let give_up = self.now.plus(self.settings.patience);
         let mut pending = PendingRequest::new(RequestPurpose::Call(call), ask, give_up);
         pending.terms = terms;
-        let id = self.new_id();
+        let id = self.next_request_id();
         if let ClientRequest::Convert(convert) = &pending.ask
             && let Some(hold) = self.holds.get_mut(&convert.fence)
         {
             hold.converting = Some(id);
         }
         self.calls.insert(call, id);
-        self.wake_by(give_up);
+        self.schedule_wake(give_up);
         let claims = matches!(pending.ask, ClientRequest::Acquire(_));
         self.pending.insert(id, pending);
         if claims {
-            self.reopen();
+            self.reopen_session();
         }
-        self.send(id);
+        self.send_request(id);
         Ok(())
     }
 
     /// Whether there is no room for another call. A client can always release what it holds,
     /// because there are no more such calls than grants.
-    fn has_no_room_for(&self, want: &ClientCall) -> bool {
+    fn is_at_capacity_for(&self, want: &ClientCall) -> bool {
         let is_full = self.calls.len() >= CALLS_MAX;
         match want {
             ClientCall::CloseSession => false,
@@ -74,7 +75,7 @@ impl Client {
                 is_full && proof.is_none_or(|proof| !self.holds.contains_key(&proof.fence))
             }
             ClientCall::Acquire { .. } => {
-                is_full || self.holds.len() >= HOLDS_MAX || self.pending.len() >= PENDING_MAX
+                is_full || self.holds.len() >= HELD_GRANTS_MAX || self.pending.len() >= PENDING_MAX
             }
             ClientCall::Convert { .. } | ClientCall::Renew { .. } => is_full,
         }
@@ -82,7 +83,7 @@ impl Client {
 
     /// The request to send for a call. The client stops relying on a grant that the request
     /// releases.
-    fn ask_for(
+    fn request_for_call(
         &mut self,
         want: ClientCall,
         terms: &mut RequestOptions,
@@ -94,8 +95,8 @@ impl Client {
                 Ok(ClientRequest::Acquire(acquire))
             }
             ClientCall::Release { fence } => {
-                terms.counts = self.counts(fence);
-                let proof = self.let_go(fence).ok_or(Failed::NotMine(fence));
+                terms.counts = self.is_reentrant(fence);
+                let proof = self.take_for_release(fence).ok_or(Failed::NotMine(fence));
                 proof.map(|proof| ClientRequest::Release { proof, all: false })
             }
             ClientCall::Convert {
@@ -113,36 +114,36 @@ impl Client {
                 follows,
             } => {
                 terms.follows = follows;
-                self.ask_for(
+                self.request_for_call(
                     ClientCall::Ask(ClientRequest::Renew { proof, ttl_ms }),
                     terms,
                 )
             }
-            ClientCall::CloseSession => self.close(),
+            ClientCall::CloseSession => self.begin_session_close(),
             ClientCall::Ask(ask) => {
-                self.note_effect(&ask, terms)?;
+                self.prepare_grant_for_request(&ask, terms)?;
                 Ok(ask)
             }
         }
     }
 
     /// Prepares for the effect that a request has on a grant, if that is one of this client.
-    fn note_effect(
+    fn prepare_grant_for_request(
         &mut self,
         ask: &ClientRequest,
         terms: &mut RequestOptions,
     ) -> Result<(), Failed> {
         if let ClientRequest::Release { proof, all: false } = ask {
-            terms.counts = self.counts(proof.fence);
-            self.let_go(proof.fence);
+            terms.counts = self.is_reentrant(proof.fence);
+            self.take_for_release(proof.fence);
         } else if let Some(proof) = ask.gives_back() {
             self.holds.remove(&proof.fence);
         } else if let ClientRequest::Transfer { proof, .. } = ask {
-            terms.aside = self.put_aside(proof.fence).map(Box::new);
+            terms.aside = self.take_for_transfer(proof.fence).map(Box::new);
         } else if let ClientRequest::Renew { proof, ttl_ms } = ask {
-            self.shorten(proof.fence, *ttl_ms);
+            self.shorten_lease(proof.fence, *ttl_ms);
             let own = self.holds.get(&proof.fence).filter(|_| ttl_ms.is_some());
-            terms.follows = terms.follows.or(own.and_then(HeldGrant::renewal));
+            terms.follows = terms.follows.or(own.and_then(HeldGrant::last_renewal));
         } else if let ClientRequest::Convert(convert) = ask {
             if self.holds.contains_key(&convert.fence) {
                 let what = "a grant of this client is converted by its guard";
@@ -156,34 +157,34 @@ impl Client {
         Ok(())
     }
 
-    fn close(&mut self) -> Result<ClientRequest, Failed> {
+    fn begin_session_close(&mut self) -> Result<ClientRequest, Failed> {
         let session = self.session.id().ok_or(Failed::SessionLost)?;
         self.session.set_closing(true);
-        self.lose_session(session, Loss::Session);
+        self.lose_session_grants(session, Loss::Session);
         Ok(ClientRequest::CloseSession { session })
     }
 
     /// Gives up a call, because the caller no longer wants its result.
-    pub(super) fn abandon(&mut self, call: CallId) {
+    pub(super) fn abandon_call(&mut self, call: CallId) {
         let Some(id) = self.calls.remove(&call) else {
             return;
         };
-        self.release_handed(call);
-        self.quieten(id);
+        self.release_grant_of_call(call);
+        self.detach_caller(id);
     }
 
     /// Lets a request continue without a caller. A release is still sent. A claim that a server may
     /// have received leaves its queue. The client repeats the claim until it knows the outcome, and
     /// releases what it got.
-    fn quieten(&mut self, id: RequestId) {
+    fn detach_caller(&mut self, id: RequestId) {
         let give_up = self.now.plus(self.settings.patience);
         let Some(pending) = self.pending.get_mut(&id) else {
             return;
         };
-        if !pending.gives_back() && !pending.may_be_done() {
+        if !pending.is_release() && !pending.may_have_applied() {
             let aside = pending.terms.aside.take();
             self.drop_pending(id);
-            return self.give_up_aside(aside);
+            return self.release_in_doubt_transfer(aside);
         }
         pending.kind = RequestPurpose::Quiet;
         pending.give_up = give_up;
@@ -193,27 +194,32 @@ impl Client {
         {
             *wait_ms = 0;
         }
-        if pending.gives_back() || matches!(pending.ask, ClientRequest::Acquire(_)) {
+        if pending.is_release() || matches!(pending.ask, ClientRequest::Acquire(_)) {
             pending.give_up = HostTime::MAX;
         }
-        if let Some(parts) = pending.claimed() {
+        if let Some(parts) = pending.claimed_locks() {
             self.given_up.add(id, parts);
         }
         if let Some(ticket) = pending.ticket {
             let is_of_session = pending.seq().is_some();
-            self.leave_queue(id, ticket, is_of_session);
+            self.cancel_abandoned_claim(id, ticket, is_of_session);
         }
     }
 
     /// Cancels a waiting claim that no caller wants any more. Only a session itself can cancel its
     /// claims.
-    pub(super) fn leave_queue(&mut self, claim: RequestId, ticket: TicketId, is_of_session: bool) {
+    pub(super) fn cancel_abandoned_claim(
+        &mut self,
+        claim: RequestId,
+        ticket: TicketId,
+        is_of_session: bool,
+    ) {
         let terms = RequestOptions {
             counts: is_of_session,
             cancels: Some(claim),
             ..RequestOptions::default()
         };
-        self.attempt_with(
+        self.start_request_with(
             RequestPurpose::Quiet,
             ClientRequest::Cancel { ticket },
             terms,
@@ -221,18 +227,18 @@ impl Client {
     }
 
     /// Sends a request of the client itself, under a new id.
-    pub(super) fn attempt(&mut self, kind: RequestPurpose, ask: ClientRequest) {
-        self.attempt_with(kind, ask, RequestOptions::default());
+    pub(super) fn start_request(&mut self, kind: RequestPurpose, ask: ClientRequest) {
+        self.start_request_with(kind, ask, RequestOptions::default());
     }
 
-    /// Like [`Self::attempt`], with other terms than the default ones.
-    pub(super) fn attempt_with(
+    /// Like [`Self::start_request`], with other terms than the default ones.
+    pub(super) fn start_request_with(
         &mut self,
         kind: RequestPurpose,
         ask: ClientRequest,
         terms: RequestOptions,
     ) {
-        let id = self.new_id();
+        let id = self.next_request_id();
         if kind == RequestPurpose::KeepAlive {
             self.session.keeping = Some(id);
         }
@@ -261,8 +267,8 @@ impl Client {
         let mut pending = PendingRequest::new(kind, ask, give_up);
         pending.terms = terms;
         self.pending.insert(id, pending);
-        self.wake_by(give_up);
-        self.send(id);
+        self.schedule_wake(give_up);
+        self.send_request(id);
     }
 
     /// Releases the grant of these locks at the time `at`. No caller waits for the answer.
@@ -270,10 +276,10 @@ impl Client {
         let ask = ClientRequest::Release { proof, all: true };
         let mut pending = PendingRequest::new(RequestPurpose::Quiet, ask, HostTime::MAX);
         pending.again_at = Some(at);
-        let id = self.new_id();
+        let id = self.next_request_id();
         self.pending.insert(id, pending);
         self.letting_go.add(id, parts);
-        self.wake_by(at);
+        self.schedule_wake(at);
     }
 
     /// Sends all requests that were not sent on this connection, in order.
@@ -284,8 +290,8 @@ impl Client {
             .filter(|(_, pending)| pending.sent.is_none());
         let unsent: Vec<RequestId> = unsent.map(|(id, _)| *id).collect();
         for id in unsent {
-            let id = self.renumbered(id);
-            self.send(id);
+            let id = self.renumber_if_needed(id);
+            self.send_request(id);
         }
     }
 
@@ -294,7 +300,7 @@ impl Client {
     /// stood back before its first send, because it must follow the request that it waited for, also
     /// on the next connection. A claim that was sent keeps its id and its first time, since it may
     /// have been granted.
-    fn renumbered(&mut self, id: RequestId) -> RequestId {
+    fn renumber_if_needed(&mut self, id: RequestId) -> RequestId {
         let again = |pending: &PendingRequest| {
             let renews = matches!(pending.ask, ClientRequest::Renew { .. });
             let is_sent = pending.first_sent.is_some();
@@ -307,7 +313,7 @@ impl Client {
         let Some(mut pending) = self.pending.remove(&id) else {
             return id;
         };
-        let fresh = self.new_id();
+        let fresh = self.next_request_id();
         (pending.first_sent, pending.stands_back) = (None, false);
         if let RequestPurpose::Call(call) = pending.kind {
             self.calls.insert(call, fresh);
@@ -317,7 +323,7 @@ impl Client {
     }
 
     /// Sends a request, if it is due and the connection is ready for it.
-    pub(super) fn send(&mut self, id: RequestId) {
+    pub(super) fn send_request(&mut self, id: RequestId) {
         let Some(pending) = self.pending.get(&id) else {
             return;
         };
@@ -340,7 +346,7 @@ impl Client {
             }
             return;
         }
-        let Some(client) = self.identity(id) else {
+        let Some(client) = self.retry_identity(id) else {
             return; // the session's window is full, or its numbers are unknown
         };
         let Some(pending) = self.pending.get_mut(&id) else {
@@ -354,7 +360,7 @@ impl Client {
         }
         pending.sent = Some(self.now);
         pending.again_at = None;
-        let late_at = pending.late_at(self.settings.share());
+        let late_at = pending.answer_deadline(self.settings.attempt_timeout());
         pending.sent_after = (client != command::RetryIdentity::None).then_some(self.log_index);
         let timing = RequestTiming {
             arrived: None,
@@ -362,7 +368,7 @@ impl Client {
             follows: pending.terms.follows,
         };
         self.caller
-            .ask_timed(id, &client, &pending.ask, timing, &mut self.outgoing);
+            .write_timed_request(id, &client, &pending.ask, timing, &mut self.outgoing);
         let renewed = match (&pending.ask, pending.kind) {
             (ClientRequest::Renew { proof, .. }, _) => Some(proof.fence),
             (_, RequestPurpose::Renewal(fence)) => Some(fence),
@@ -371,7 +377,7 @@ impl Client {
         if let Some(hold) = renewed.and_then(|fence| self.holds.get_mut(&fence)) {
             hold.renewing = Some(id); // only the answer to this renewal counts
         }
-        self.wake_by(late_at.unwrap_or(HostTime::MAX));
+        self.schedule_wake(late_at.unwrap_or(HostTime::MAX));
     }
 
     /// Whether a claim waits for the end of another request about its locks. One that was sent may
@@ -382,8 +388,8 @@ impl Client {
         else {
             return false;
         };
-        pending.first_sent.is_none() && self.given_up.meets(&claim.parts)
-            || claim.reentrant && self.letting_go.meets(&claim.parts)
+        pending.first_sent.is_none() && self.given_up.overlaps(&claim.parts)
+            || claim.reentrant && self.letting_go.overlaps(&claim.parts)
     }
 
     /// Ends a request with an unknown outcome, because it must not be sent again.
@@ -393,43 +399,46 @@ impl Client {
         };
         let (kind, aside) = (pending.kind, pending.terms.aside.take());
         let failed = pending.failure(true);
-        self.give_up_aside(aside);
-        self.finish(kind, Err(failed));
+        self.release_in_doubt_transfer(aside);
+        self.finish_request(kind, Err(failed));
         self.drop_pending(id);
     }
 
     /// Whether a caller waits for a claim that has no answer.
     pub(super) fn has_claims(&self) -> bool {
-        self.pending.values().any(is_wanted)
+        self.pending.values().any(is_awaited_claim)
     }
 
     /// Ends all claims that a caller waits for.
     pub(super) fn fail_claims(&mut self, no: &Rejection) {
-        let claims = self.pending.extract_if(.., |_, pending| is_wanted(pending));
+        let claims = self
+            .pending
+            .extract_if(.., |_, pending| is_awaited_claim(pending));
         let kinds: Vec<RequestPurpose> = claims.map(|(_, pending)| pending.kind).collect();
         for kind in kinds {
-            self.finish(kind, Err(Failed::Rejected(no.clone())));
+            self.finish_request(kind, Err(Failed::Rejected(no.clone())));
         }
     }
 
     /// Ends the calls that no server has received.
-    pub(super) fn fail_unheard(&mut self) {
-        let is_unheard =
-            |of: &PendingRequest| matches!(of.kind, RequestPurpose::Call(_)) && !of.may_be_done();
+    pub(super) fn fail_unsent_calls(&mut self) {
+        let is_unheard = |of: &PendingRequest| {
+            matches!(of.kind, RequestPurpose::Call(_)) && !of.may_have_applied()
+        };
         let unheard = self.pending.iter().filter(|(_, of)| is_unheard(of));
         let unheard: Vec<(RequestId, RequestPurpose)> =
             unheard.map(|(id, of)| (*id, of.kind)).collect();
         for (id, kind) in unheard {
-            self.finish(kind, Err(Failed::TimedOut { sent: false }));
+            self.finish_request(kind, Err(Failed::TimedOut { sent: false }));
             self.drop_pending(id);
         }
     }
 
-    pub(super) fn calls_due(&mut self) {
+    pub(super) fn tick_calls(&mut self) {
         let (mut over, mut again) = (Vec::new(), Vec::new());
         let mut wake = HostTime::MAX;
         let mut is_silent = false;
-        let share = self.settings.share();
+        let share = self.settings.attempt_timeout();
         for (id, pending) in &self.pending {
             if self.now >= pending.give_up {
                 over.push(*id);
@@ -441,23 +450,23 @@ impl Client {
                 Some(at) => wake = wake.min(at),
                 None => {}
             }
-            match pending.late_at(share) {
+            match pending.answer_deadline(share) {
                 Some(at) if self.now >= at => is_silent = true,
                 Some(at) => wake = wake.min(at),
                 None => {}
             }
         }
-        self.wake_by(wake);
+        self.schedule_wake(wake);
         for id in again {
-            let id = self.renumbered(id);
-            self.send(id);
+            let id = self.renumber_if_needed(id);
+            self.send_request(id);
             // If the connection is not ready, the request is sent when it is.
             if let Some(pending) = self.pending.get_mut(&id) {
                 pending.again_at = None;
             }
         }
         for id in over {
-            self.give_up(id);
+            self.time_out_request(id);
         }
         if is_silent {
             self.drop_link(); // it answers pings, but not this request
@@ -465,26 +474,26 @@ impl Client {
     }
 
     /// Gives up a request that no server answered in time.
-    fn give_up(&mut self, id: RequestId) {
+    fn time_out_request(&mut self, id: RequestId) {
         let Some(pending) = self.pending.get_mut(&id) else {
             return;
         };
-        let (kind, may_be_done) = (pending.kind, pending.may_be_done());
-        let goes_on = pending.gives_back() || pending.is_claim() && may_be_done;
+        let (kind, may_be_done) = (pending.kind, pending.may_have_applied());
+        let goes_on = pending.is_release() || pending.is_claim() && may_be_done;
         match pending.terms.aside.take() {
-            Some(hold) if !may_be_done => self.take_back(*hold),
-            aside => self.give_up_aside(aside),
+            Some(hold) if !may_be_done => self.on_transfer_refused(*hold),
+            aside => self.release_in_doubt_transfer(aside),
         }
         match kind {
             RequestPurpose::Call(_) => {
-                let failed = self.failure(id, goes_on || may_be_done);
-                self.finish(kind, Err(failed));
+                let failed = self.timeout_failure(id, goes_on || may_be_done);
+                self.finish_request(kind, Err(failed));
                 if goes_on {
-                    return self.quieten(id);
+                    return self.detach_caller(id);
                 }
                 self.drop_pending(id);
             }
-            RequestPurpose::Quiet => self.doubt(id),
+            RequestPurpose::Quiet => self.on_detached_request_overdue(id),
             RequestPurpose::Open
             | RequestPurpose::Resume
             | RequestPurpose::KeepAlive
@@ -498,7 +507,7 @@ impl Client {
 
     /// Why a call is given up. If it waits for the client's session, the reason is what prevents
     /// the session from being opened.
-    fn failure(&self, id: RequestId, may_be_done: bool) -> Failed {
+    fn timeout_failure(&self, id: RequestId, may_be_done: bool) -> Failed {
         let opening = || {
             self.pending
                 .values()
@@ -515,30 +524,31 @@ impl Client {
 
     /// Handles a request without a caller that has had no answer for long. For a conversion the
     /// client still wants to know the outcome, so that it can release the new grant.
-    fn doubt(&mut self, id: RequestId) {
+    fn on_detached_request_overdue(&mut self, id: RequestId) {
         let pending = self.pending.get_mut(&id);
-        let Some((fence, pending)) = pending.and_then(|of| Some((of.doubted()?, of))) else {
+        let Some((fence, pending)) = pending.and_then(|of| Some((of.converted_fence()?, of)))
+        else {
             return self.drop_pending(id);
         };
         pending.give_up = HostTime::MAX;
         // The client releases the old grant, and also the new one once it knows of one. A lease
         // would show at its renewal what happened. The keep-alives of a session do not.
-        self.give_up_hold(fence, Loss::Converted);
+        self.lose_and_release_grant(fence, Loss::Converted);
     }
 
     fn drop_pending(&mut self, id: RequestId) {
         let Some(pending) = self.pending.remove(&id) else {
             return;
         };
-        self.settled(id, pending.seq());
+        self.on_request_settled(id, pending.seq());
         if let ClientRequest::Convert(convert) = &pending.ask {
-            self.no_more_converting(convert.fence, id);
+            self.finish_conversion(convert.fence, id);
         }
     }
 }
 
 /// Whether this is a claim that a caller waits for.
-const fn is_wanted(pending: &PendingRequest) -> bool {
+const fn is_awaited_claim(pending: &PendingRequest) -> bool {
     matches!(
         (pending.kind, &pending.ask),
         (RequestPurpose::Call(_), ClientRequest::Acquire(_))
@@ -547,7 +557,7 @@ const fn is_wanted(pending: &PendingRequest) -> bool {
 
 /// Whether a request must be done once only. A second time it would meet another fence or no lock,
 /// or undo a later change.
-const fn must_count(ask: &ClientRequest) -> bool {
+const fn needs_dedup(ask: &ClientRequest) -> bool {
     let may_repeat = matches!(
         ask,
         ClientRequest::Release { .. } | ClientRequest::Renew { .. } | ClientRequest::Convert(_)
@@ -557,7 +567,7 @@ const fn must_count(ask: &ClientRequest) -> bool {
 
 /// Why no server would accept the request, if so. This is checked first, because sending it could
 /// cost the connection.
-fn out_of_bounds(want: &ClientCall) -> Option<&'static str> {
+fn find_limit_violation(want: &ClientCall) -> Option<&'static str> {
     if let ClientCall::Acquire { acquire, .. } = want {
         return if acquire.holder.len() > HOLDER_BYTES_MAX {
             Some("the holder's name is longer than 128 bytes")

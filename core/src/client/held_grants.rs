@@ -66,7 +66,7 @@ struct PendingTransfer {
 
 impl HeldGrant {
     /// A grant without a deadline of its own.
-    fn of(grant: &Grant, token: Token) -> Self {
+    fn new(grant: &Grant, token: Token) -> Self {
         Self {
             fence: grant.fence,
             parts: grant.parts.clone(),
@@ -97,12 +97,12 @@ impl HeldGrant {
     }
 
     /// The renewal that the next one follows.
-    pub(super) const fn renewal(&self) -> Option<u32> {
+    pub(super) const fn last_renewal(&self) -> Option<u32> {
         self.renewal
     }
 
     /// Whether no call has been answered with this grant.
-    fn is_unheard(&self) -> bool {
+    fn is_undelivered(&self) -> bool {
         self.handing.len() >= self.entries.max(1)
     }
 
@@ -119,7 +119,7 @@ impl HeldGrant {
 
 impl Client {
     /// Until when the caller may rely on a grant. `None` if it has no end.
-    pub(super) fn until(&self, hold: &HeldGrant) -> Option<HostTime> {
+    pub(super) fn grant_valid_until(&self, hold: &HeldGrant) -> Option<HostTime> {
         let until = match hold.life {
             Lifetime::Static | Lifetime::Fixed { .. } if hold.until == HostTime::MAX => {
                 return None;
@@ -128,41 +128,41 @@ impl Client {
             Lifetime::Session => {
                 let open = self.session.open.as_ref();
                 let open = open.filter(|open| Some(open.id) == hold.session);
-                open.map_or(HostTime::ZERO, super::session::LiveSession::until)
+                open.map_or(HostTime::ZERO, super::session::LiveSession::valid_until)
             }
         };
         Some(until.min(hold.last.unwrap_or(HostTime::MAX)))
     }
 
     /// The current news about a grant.
-    fn news_of(&self, hold: &HeldGrant) -> GrantEvent {
-        match (self.until(hold), hold.last) {
+    fn current_grant_event(&self, hold: &HeldGrant) -> GrantEvent {
+        match (self.grant_valid_until(hold), hold.last) {
             (Some(until), Some(last)) => GrantEvent::Revoked { until, last },
             (until, _) => GrantEvent::Until(until),
         }
     }
 
-    fn tell(&mut self, fence: Fence, news: GrantEvent) {
+    fn emit_grant_event(&mut self, fence: Fence, news: GrantEvent) {
         self.out.push(Output::Grant { fence, news });
     }
 
     /// When to warn the caller that the grant may be lost. `None` if the grant has no end, or one
     /// that the caller knows.
     fn jeopardy_at(&self, hold: &HeldGrant) -> Option<HostTime> {
-        if hold.last.is_some() && self.until(hold) == hold.last {
+        if hold.last.is_some() && self.grant_valid_until(hold) == hold.last {
             return None;
         }
         let third = match hold.life {
             Lifetime::Static | Lifetime::Fixed { .. } => return None,
             Lifetime::Lease { .. } => hold.ttl() / 3,
-            Lifetime::Session => self.session.open.as_ref()?.trusted_for() / 3,
+            Lifetime::Session => self.session.open.as_ref()?.safe_ttl() / 3,
         };
-        let until = self.until(hold)?.since(HostTime::ZERO);
+        let until = self.grant_valid_until(hold)?.since(HostTime::ZERO);
         Some(HostTime::ZERO.plus(until.saturating_sub(third)))
     }
 
     /// Handles a grant that was first asked for at `sent`.
-    pub(super) fn granted(
+    pub(super) fn on_granted(
         &mut self,
         sent: HostTime,
         (call, renew): (CallId, bool),
@@ -173,10 +173,10 @@ impl Client {
         let (until, renew_at) = match grant.life {
             Lifetime::Lease { ttl_ms } => {
                 let ttl = Duration::from_millis(ttl_ms);
-                (lease_validity::until(sent, ttl), sent.plus(ttl / 3))
+                (lease_validity::valid_until(sent, ttl), sent.plus(ttl / 3))
             }
             Lifetime::Static | Lifetime::Fixed { .. } => {
-                let end = |ms| lease_validity::until(sent, Duration::from_millis(ms));
+                let end = |ms| lease_validity::valid_until(sent, Duration::from_millis(ms));
                 let until = grant.remaining_ms.map_or(HostTime::MAX, end);
                 (until, HostTime::MAX)
             }
@@ -190,13 +190,13 @@ impl Client {
             message,
             give_up,
         };
-        self.wake_by(give_up);
-        let last = self.last_of(grant.fence);
+        self.schedule_wake(give_up);
+        let last = self.forced_end_of(grant.fence);
         if last.is_some_and(|last| last <= now) {
-            return self.answer(call, Err(Failed::TooLate)); // an operator took it back already
+            return self.complete_call(call, Err(Failed::TooLate)); // an operator took it back already
         }
         if grant.entered > 1 && self.is_being_ended(grant.fence) {
-            return self.answer(call, Err(Failed::TooLate));
+            return self.complete_call(call, Err(Failed::TooLate));
         }
         if let Some(hold) = self.holds.get_mut(&grant.fence)
             && hold.entries > 0
@@ -204,7 +204,7 @@ impl Client {
             hold.entries += 1;
             hold.delay = hold.delay.max(Duration::from_millis(grant.delay_ms));
             hold.handing.push(handing);
-            return self.hand_out(grant.fence);
+            return self.deliver_grant(grant.fence);
         }
         let hold = HeldGrant {
             until,
@@ -213,10 +213,10 @@ impl Client {
             renews: renew,
             is_unsure: grant.life == Lifetime::Static && grant.remaining_ms.is_some_and(is_much),
             handing: vec![handing],
-            ..HeldGrant::of(grant, token)
+            ..HeldGrant::new(grant, token)
         };
         self.holds.insert(grant.fence, hold);
-        self.hand_out(grant.fence);
+        self.deliver_grant(grant.fence);
     }
 
     /// Whether the client has given up a grant, and is about to end it with all its entries. A claim
@@ -229,7 +229,7 @@ impl Client {
     /// The proof for a conversion. A grant that this client does not hold is refused here, because
     /// the cluster's answer would mean that the grant is over.
     pub(super) fn proof_to_convert(&self, fence: Fence, parts: &LockSet) -> Result<Proof, Failed> {
-        let hold = self.holds.get(&fence).filter(|hold| !hold.is_unheard());
+        let hold = self.holds.get(&fence).filter(|hold| !hold.is_undelivered());
         let hold = hold.ok_or(Failed::NotMine(fence))?;
         let first = &hold.parts.first().key;
         let is_of_it = parts.iter().all(|part| hold.parts.of(&part.key).is_some());
@@ -242,7 +242,7 @@ impl Client {
     }
 
     /// Replaces a grant by the one that a conversion made of it, for the rest of its life.
-    pub(super) fn converted(
+    pub(super) fn on_converted(
         &mut self,
         (old, call): (Fence, CallId),
         (grant, token): (&Grant, Token),
@@ -252,36 +252,36 @@ impl Client {
             // The old grant was released or lost meanwhile, so the client does not hold the new one
             // either.
             let proof = Proof::of(grant, token);
-            self.release_quietly(proof, grant.entered > 0);
-            return self.answer(call, Err(Failed::TooLate));
+            self.release_in_background(proof, grant.entered > 0);
+            return self.complete_call(call, Err(Failed::TooLate));
         };
         (hold.token, hold.renewing, hold.converting) = (token, None, None);
         hold.renewal = Some(0);
         let fence = grant.fence;
-        (hold.fence, hold.last) = (fence, self.last_of(fence));
-        let news = self.news_of(&hold);
+        (hold.fence, hold.last) = (fence, self.forced_end_of(fence));
+        let news = self.current_grant_event(&hold);
         let news = if hold.jeopardy {
             GrantEvent::Jeopardy
         } else {
             news
         };
-        self.put_back(hold);
-        self.tell(old, GrantEvent::Lost(Loss::Converted));
+        self.reinsert_grant(hold);
+        self.emit_grant_event(old, GrantEvent::Lost(Loss::Converted));
         // The caller relies on the grant already, as far as it may.
-        self.answer(call, Ok(message));
-        self.tell(fence, news);
-        self.wake_by(self.now);
+        self.complete_call(call, Ok(message));
+        self.emit_grant_event(fence, news);
+        self.schedule_wake(self.now);
     }
 
     /// Answers the calls for a grant, if the client may rely on it for a while. Otherwise it renews
     /// the grant first. The ttl began at the grant, which was made at some unknown time after the
     /// first send, so little may be left after a long wait.
-    fn hand_out(&mut self, fence: Fence) {
+    fn deliver_grant(&mut self, fence: Fence) {
         let now = self.now;
         let Some(hold) = self.holds.get(&fence) else {
             return;
         };
-        let (until, news) = (self.until(hold), self.news_of(hold));
+        let (until, news) = (self.grant_valid_until(hold), self.current_grant_event(hold));
         let enough = match hold.life {
             Lifetime::Static | Lifetime::Fixed { .. } => hold.until > now && !hold.is_unsure,
             Lifetime::Lease { .. } if hold.last.is_none() => hold.until > now.plus(hold.ttl() / 3),
@@ -292,41 +292,41 @@ impl Client {
             return;
         };
         if !enough && hold.last.is_some_and(|last| last <= now) {
-            return self.give_up_hold(fence, Loss::Revoked);
+            return self.lose_and_release_grant(fence, Loss::Revoked);
         }
         if !enough && hold.life == Lifetime::Static && !hold.is_unsure {
-            return self.give_up_hold(fence, Loss::Time);
+            return self.lose_and_release_grant(fence, Loss::Time);
         }
         if !enough {
             hold.renew_at = now;
             if hold.life == Lifetime::Session {
-                self.session.keep_at(now);
+                self.session.schedule_keep_alive(now);
             }
-            return self.wake_by(now);
+            return self.schedule_wake(now);
         }
         hold.jeopardy = false;
         let end = until.unwrap_or(HostTime::MAX);
         let next = jeopardy_at.min(hold.renew_at).min(end);
         for handing in core::mem::take(&mut hold.handing) {
-            self.answer(handing.call, Ok(handing.message));
+            self.complete_call(handing.call, Ok(handing.message));
         }
-        self.tell(fence, news);
-        self.wake_by(next);
+        self.emit_grant_event(fence, news);
+        self.schedule_wake(next);
     }
 
     /// The latest end of a session's grant, as the last keep-alive reported it.
-    fn last_of(&self, fence: Fence) -> Option<HostTime> {
-        self.session.open.as_ref()?.last_of(fence)
+    fn forced_end_of(&self, fence: Fence) -> Option<HostTime> {
+        self.session.open.as_ref()?.forced_end_of(fence)
     }
 
     /// Ends a renewal, and returns whether its answer counts.
-    pub(super) fn no_more_renewing(&mut self, fence: Fence, id: RequestId) -> bool {
+    pub(super) fn finish_renewal(&mut self, fence: Fence, id: RequestId) -> bool {
         let hold = self.holds.get_mut(&fence);
         hold.is_some_and(|hold| hold.renewing.take_if(|of| *of == id).is_some())
     }
 
     /// Ends a conversion, because it was answered or given up.
-    pub(super) fn no_more_converting(&mut self, fence: Fence, id: RequestId) {
+    pub(super) fn finish_conversion(&mut self, fence: Fence, id: RequestId) {
         if let Some(hold) = self.holds.get_mut(&fence) {
             hold.converting.take_if(|of| *of == id);
         }
@@ -339,34 +339,34 @@ impl Client {
 
     /// Reports a grant as lost and releases it, because the servers may still hold it. If a caller
     /// may still work under it, the release waits for the lock delay.
-    pub(super) fn give_up_hold(&mut self, fence: Fence, loss: Loss) {
+    pub(super) fn lose_and_release_grant(&mut self, fence: Fence, loss: Loss) {
         let Some(hold) = self.holds.get(&fence) else {
             return;
         };
         let parts = hold.parts.clone();
-        let delay = if hold.is_unheard() {
+        let delay = if hold.is_undelivered() {
             Duration::ZERO
         } else {
             hold.delay
         };
-        if let Some(proof) = self.lose(fence, loss) {
+        if let Some(proof) = self.lose_grant(fence, loss) {
             self.release_at(self.now.plus(delay), proof, &parts);
         }
     }
 
     /// Shortens the time of a lease as soon as a shorter ttl is requested, since the lease may then
     /// end earlier (rule 14).
-    pub(super) fn shorten(&mut self, fence: Fence, ttl_ms: Option<u64>) {
+    pub(super) fn shorten_lease(&mut self, fence: Fence, ttl_ms: Option<u64>) {
         if let (Some(hold), Some(ttl_ms)) = (self.holds.get_mut(&fence), ttl_ms) {
-            let shorter = lease_validity::until(self.now, Duration::from_millis(ttl_ms));
+            let shorter = lease_validity::valid_until(self.now, Duration::from_millis(ttl_ms));
             hold.until = hold.until.min(shorter);
             let until = hold.until;
-            self.wake_by(until);
+            self.schedule_wake(until);
         }
     }
 
     /// Handles the answer to a renewal that was sent at `sent`.
-    pub(super) fn renewed(
+    pub(super) fn extend_lease(
         &mut self,
         sent: HostTime,
         fence: Fence,
@@ -377,7 +377,7 @@ impl Client {
             return;
         };
         hold.renewal = number;
-        let end = |ms| lease_validity::until(sent, Duration::from_millis(ms));
+        let end = |ms| lease_validity::valid_until(sent, Duration::from_millis(ms));
         (hold.until, hold.last) = (end(ttl_ms), revoked_ms.map(end));
         // If an operator revoked the lease, the answer has the remaining time instead of the ttl.
         if revoked_ms != Some(ttl_ms) {
@@ -388,46 +388,46 @@ impl Client {
         } else {
             hold.renew_at = HostTime::MAX;
         }
-        self.hand_out(fence);
+        self.deliver_grant(fence);
     }
 
     /// Tries a renewal again later, because it was refused for the moment.
-    pub(super) fn not_renewed(&mut self, fence: Fence) {
+    pub(super) fn retry_renewal_later(&mut self, fence: Fence) {
         let again = self.now.plus(self.backoff(0));
         if let Some(hold) = self.holds.get_mut(&fence) {
             hold.renew_at = again;
         }
-        self.wake_by(again);
+        self.schedule_wake(again);
     }
 
     /// Extends all grants of the session after a keep-alive.
-    pub(super) fn session_extended(&mut self) {
-        for fence in self.fences(|hold| hold.life == Lifetime::Session) {
-            let last = self.last_of(fence);
+    pub(super) fn extend_session_grants(&mut self) {
+        for fence in self.fences_where(|hold| hold.life == Lifetime::Session) {
+            let last = self.forced_end_of(fence);
             if let Some(hold) = self.holds.get_mut(&fence) {
                 hold.last = last;
             }
-            self.hand_out(fence);
+            self.deliver_grant(fence);
         }
     }
 
-    fn fences(&self, which: impl Fn(&HeldGrant) -> bool) -> Vec<Fence> {
+    fn fences_where(&self, which: impl Fn(&HeldGrant) -> bool) -> Vec<Fence> {
         let found = self.holds.iter().filter(|(_, hold)| which(hold));
         found.map(|(fence, _)| *fence).collect()
     }
 
     /// Ends all grants of a session.
-    pub(super) fn lose_session(&mut self, session: SessionId, loss: Loss) {
-        for fence in self.fences(|hold| hold.session == Some(session)) {
-            self.lose(fence, loss);
+    pub(super) fn lose_session_grants(&mut self, session: SessionId, loss: Loss) {
+        for fence in self.fences_where(|hold| hold.session == Some(session)) {
+            self.lose_grant(fence, loss);
         }
     }
 
     /// Ends a grant. The caller must not rely on it any more.
-    pub(super) fn lose(&mut self, fence: Fence, loss: Loss) -> Option<Proof> {
+    pub(super) fn lose_grant(&mut self, fence: Fence, loss: Loss) -> Option<Proof> {
         let mut hold = self.holds.remove(&fence)?;
-        if !hold.is_unheard() {
-            self.tell(fence, GrantEvent::Lost(loss));
+        if !hold.is_undelivered() {
+            self.emit_grant_event(fence, GrantEvent::Lost(loss));
         }
         for handing in core::mem::take(&mut hold.handing) {
             let failed = match loss {
@@ -436,21 +436,21 @@ impl Client {
                     Failed::TooLate
                 }
             };
-            self.answer(handing.call, Err(failed));
+            self.complete_call(handing.call, Err(failed));
         }
         Some(hold.proof())
     }
 
     /// Whether the grant is re-entrant, so that a release ends only one entry.
-    pub(super) fn counts(&self, fence: Fence) -> bool {
+    pub(super) fn is_reentrant(&self, fence: Fence) -> bool {
         self.holds.get(&fence).is_some_and(|hold| hold.entries > 0)
     }
 
     /// Stops relying on a grant that is to be released. This happens at the send instead of the
     /// answer (rule 14). A re-entrant grant ends with its last entry.
-    pub(super) fn let_go(&mut self, fence: Fence) -> Option<Proof> {
+    pub(super) fn take_for_release(&mut self, fence: Fence) -> Option<Proof> {
         let hold = self.holds.get_mut(&fence)?;
-        if hold.is_unheard() {
+        if hold.is_undelivered() {
             return None; // its user has not heard of it
         }
         if hold.entries > 1 {
@@ -463,13 +463,15 @@ impl Client {
 
     /// Stops relying on a grant that is to be transferred, at the send instead of the answer (rule
     /// 14).
-    pub(super) fn put_aside(&mut self, fence: Fence) -> Option<HeldGrant> {
-        self.holds.get(&fence).filter(|hold| !hold.is_unheard())?;
+    pub(super) fn take_for_transfer(&mut self, fence: Fence) -> Option<HeldGrant> {
+        self.holds
+            .get(&fence)
+            .filter(|hold| !hold.is_undelivered())?;
         self.holds.remove(&fence)
     }
 
     /// Holds a grant again. Another claim may have entered it meanwhile and been answered first.
-    fn put_back(&mut self, mut hold: HeldGrant) {
+    fn reinsert_grant(&mut self, mut hold: HeldGrant) {
         if let Some(entered) = self.holds.remove(&hold.fence) {
             hold.entries += entered.entries;
             hold.delay = hold.delay.max(entered.delay);
@@ -479,24 +481,24 @@ impl Client {
     }
 
     /// Relies on a grant again, because its transfer was refused.
-    pub(super) fn take_back(&mut self, hold: HeldGrant) {
+    pub(super) fn on_transfer_refused(&mut self, hold: HeldGrant) {
         let fence = hold.fence;
-        self.put_back(hold);
-        self.hand_out(fence);
-        self.wake_by(self.now);
+        self.reinsert_grant(hold);
+        self.deliver_grant(fence);
+        self.schedule_wake(self.now);
     }
 
     /// Releases a grant whose transfer has an unknown outcome.
-    pub(super) fn give_up_aside(&mut self, aside: Option<Box<HeldGrant>>) {
+    pub(super) fn release_in_doubt_transfer(&mut self, aside: Option<Box<HeldGrant>>) {
         if let Some(hold) = aside {
             self.release_at(self.now, hold.proof(), &hold.parts);
         }
     }
 
     /// Releases what a call was granted, because the caller gave the call up.
-    pub(super) fn release_handed(&mut self, call: CallId) {
+    pub(super) fn release_grant_of_call(&mut self, call: CallId) {
         let of_call = |hold: &HeldGrant| hold.handing.iter().any(|handing| handing.call == call);
-        for fence in self.fences(of_call) {
+        for fence in self.fences_where(of_call) {
             let Some(hold) = self.holds.get_mut(&fence) else {
                 continue;
             };
@@ -507,62 +509,62 @@ impl Client {
             } else {
                 self.holds.remove(&fence);
             }
-            self.release_quietly(proof, counts);
+            self.release_in_background(proof, counts);
         }
     }
 
     /// Releases a grant. No caller waits for the answer.
-    pub(super) fn release_quietly(&mut self, proof: Proof, counts: bool) {
+    pub(super) fn release_in_background(&mut self, proof: Proof, counts: bool) {
         let ask = ClientRequest::Release { proof, all: false };
         let terms = RequestOptions {
             counts,
             ..RequestOptions::default()
         };
-        self.attempt_with(RequestPurpose::Quiet, ask, terms);
+        self.start_request_with(RequestPurpose::Quiet, ask, terms);
     }
 
-    pub(super) fn holds_due(&mut self) {
-        for fence in self.fences(|_| true) {
-            self.hold_due(fence);
+    pub(super) fn tick_grants(&mut self) {
+        for fence in self.fences_where(|_| true) {
+            self.tick_grant(fence);
         }
     }
 
-    fn hold_due(&mut self, fence: Fence) {
+    fn tick_grant(&mut self, fence: Fence) {
         let Some(hold) = self.holds.get(&fence) else {
             return;
         };
-        let until = self.until(hold).unwrap_or(HostTime::MAX);
-        let unheard = hold.handing.first().filter(|_| hold.is_unheard());
+        let until = self.grant_valid_until(hold).unwrap_or(HostTime::MAX);
+        let unheard = hold.handing.first().filter(|_| hold.is_undelivered());
         let end = unheard.map_or(until, |handing| handing.give_up);
         if self.now >= end {
             let is_wanted = hold.last.is_some_and(|last| last <= self.now);
             let loss = if is_wanted { Loss::Revoked } else { Loss::Time };
-            return self.give_up_hold(fence, loss);
+            return self.lose_and_release_grant(fence, loss);
         }
-        self.wake_by(end);
-        self.warn(fence);
-        self.renew(fence);
+        self.schedule_wake(end);
+        self.warn_of_jeopardy(fence);
+        self.send_renewal(fence);
     }
 
     /// Warns the caller, once, when no renewal was answered for two thirds of the ttl.
-    fn warn(&mut self, fence: Fence) {
+    fn warn_of_jeopardy(&mut self, fence: Fence) {
         let Some(hold) = self.holds.get(&fence) else {
             return;
         };
         let at = self.jeopardy_at(hold).unwrap_or(HostTime::MAX);
-        if hold.jeopardy || hold.is_unheard() {
+        if hold.jeopardy || hold.is_undelivered() {
             return;
         }
         if self.now < at {
-            return self.wake_by(at);
+            return self.schedule_wake(at);
         }
-        self.tell(fence, GrantEvent::Jeopardy);
+        self.emit_grant_event(fence, GrantEvent::Jeopardy);
         if let Some(hold) = self.holds.get_mut(&fence) {
             hold.jeopardy = true;
         }
     }
 
-    fn renew(&mut self, fence: Fence) {
+    fn send_renewal(&mut self, fence: Fence) {
         let Some(hold) = self.holds.get(&fence) else {
             return;
         };
@@ -575,7 +577,7 @@ impl Client {
         }
         let renew_at = hold.renew_at;
         if self.now < renew_at {
-            return self.wake_by(renew_at);
+            return self.schedule_wake(renew_at);
         }
         let (proof, ttl_ms) = (hold.proof(), None);
         let ask = if hold.is_unsure {
@@ -583,6 +585,6 @@ impl Client {
         } else {
             ClientRequest::Renew { proof, ttl_ms }
         };
-        self.attempt(RequestPurpose::Renewal(fence), ask);
+        self.start_request(RequestPurpose::Renewal(fence), ask);
     }
 }

@@ -24,7 +24,7 @@ impl InDoubtRequests {
     }
 
     /// Removes a request whose outcome is known. Returns false if it was not in the set.
-    pub(super) fn settle(&mut self, id: RequestId) -> bool {
+    pub(super) fn remove(&mut self, id: RequestId) -> bool {
         let Some(parts) = self.requests.remove(&id) else {
             return false;
         };
@@ -40,7 +40,7 @@ impl InDoubtRequests {
     }
 
     /// Whether any of the requests concerns one of these locks.
-    pub(super) fn meets(&self, parts: &LockSet) -> bool {
+    pub(super) fn overlaps(&self, parts: &LockSet) -> bool {
         let mut parts = parts.iter();
         !self.locks.is_empty() && parts.any(|part| self.locks.contains_key(&part.key))
     }

@@ -30,7 +30,7 @@ pub struct LatencyProbe {
 impl LatencyProbe {
     pub(super) fn new(settings: &Settings, cluster: Option<ClusterId>) -> Self {
         Self {
-            caller: settings.caller(),
+            caller: settings.new_connection(),
             cluster,
             pings: 0,
             sent: HostTime::ZERO,
@@ -47,15 +47,15 @@ impl LatencyProbe {
         output: &mut BytesMut,
     ) -> ControlFlow<Option<Duration>> {
         loop {
-            match self.caller.read(input) {
-                Ok(Some(heard)) => self.heard(now, &heard.message, output)?,
+            match self.caller.read_response(input) {
+                Ok(Some(heard)) => self.on_response(now, &heard.message, output)?,
                 Ok(None) => return ControlFlow::Continue(()),
                 Err(_) => return ControlFlow::Break(None),
             }
         }
     }
 
-    fn heard(
+    fn on_response(
         &mut self,
         now: HostTime,
         message: &ServerMessage,
@@ -67,7 +67,7 @@ impl LatencyProbe {
             let ticket = TicketId::default();
             let ask = ClientRequest::Read(Query::Position { ticket });
             self.caller
-                .ask(ID, &command::RetryIdentity::None, &ask, output);
+                .write_request(ID, &command::RetryIdentity::None, &ask, output);
         } else if matches!(message, ServerMessage::Position(..) | ServerMessage::Pong) {
             if self.pings > 0 {
                 self.shortest = self.shortest.min(now.since(self.sent));
@@ -76,7 +76,7 @@ impl LatencyProbe {
                 return ControlFlow::Break(Some(self.shortest));
             }
             (self.pings, self.sent) = (self.pings + 1, now);
-            self.caller.ping(ID, output);
+            self.caller.write_ping(ID, output);
         } else if !matches!(message, ServerMessage::Authenticated { .. }) {
             return ControlFlow::Break(None);
         }

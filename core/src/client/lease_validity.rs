@@ -14,7 +14,7 @@ const MILLION: u64 = 1_000_000;
 ///
 /// The cluster's clock may run fast by ρ, and the client's slow by ρ. `(1 - 2ρ) ≤ (1 - ρ) / (1 +
 /// ρ)`, so the client's time ends before the cluster's.
-pub fn trusted(ttl: Duration) -> Duration {
+pub fn safe_ttl(ttl: Duration) -> Duration {
     let nanos = u64::try_from(ttl.as_nanos()).unwrap_or(u64::MAX);
     // Rounds down, in an order that neither overflows nor loses a millionth.
     let (millions, rest) = (nanos / MILLION, nanos % MILLION);
@@ -23,8 +23,8 @@ pub fn trusted(ttl: Duration) -> Duration {
 }
 
 /// Until when the client may rely on something with this `ttl` that it first asked for at `sent`.
-pub fn until(sent: HostTime, ttl: Duration) -> HostTime {
-    sent.plus(trusted(ttl))
+pub fn valid_until(sent: HostTime, ttl: Duration) -> HostTime {
+    sent.plus(safe_ttl(ttl))
 }
 
 const _: () = {

@@ -8,19 +8,19 @@ use crate::base::token::ApiKey;
 use core::time::Duration;
 
 /// How long making a connection may take, and then how long the server may take to send its hello.
-pub const CONNECT_PATIENCE: Duration = Duration::from_secs(2);
+pub const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long a server may be silent before it is pinged, if something waits for it.
-const SILENCE: Duration = Duration::from_millis(500);
+const PING_AFTER: Duration = Duration::from_millis(500);
 /// After this many unanswered pings the client leaves the server.
-const SILENCES: u32 = 3;
+const MISSED_PINGS_MAX: u32 = 3;
 /// The pause after no server could be reached. It doubles each time.
 const BACKOFF_MIN: Duration = Duration::from_millis(50);
 /// The longest pause after no server could be reached.
 const BACKOFF_MAX: Duration = Duration::from_secs(2);
 /// How long a server may refuse requests because it is full, before the client tries another one.
-const FULL_PATIENCE: Duration = Duration::from_secs(1);
+const SERVER_FULL_TIMEOUT: Duration = Duration::from_secs(1);
 /// A connection that lasted this long did not fail.
-const LASTING: Duration = Duration::from_secs(5);
+const STABLE_LINK_AGE: Duration = Duration::from_secs(5);
 
 /// The state of the connection.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -88,49 +88,49 @@ impl Link {
     }
 
     /// Whether this is the current connection.
-    pub(super) fn is(&self, link: LinkId) -> bool {
+    pub(super) fn is_current(&self, link: LinkId) -> bool {
         self.id() == link && !matches!(self.phase, LinkPhase::Down(_))
     }
 
     /// When the answered ping was sent. `None` if an earlier one has no answer.
-    pub(super) fn answered(&mut self, id: RequestId) -> Option<HostTime> {
+    pub(super) fn take_ping_sent_at(&mut self, id: RequestId) -> Option<HostTime> {
         let asked = self.asked.take_if(|(asked, _)| *asked == id);
         asked.map(|(_, sent)| sent)
     }
 
     /// The number of useless connections in a row.
-    const fn left(&self) -> u32 {
+    const fn failed_link_count(&self) -> u32 {
         self.failures.saturating_add(self.useless)
     }
 
-    pub(super) fn heard(&mut self, now: HostTime) {
+    pub(super) fn on_received(&mut self, now: HostTime) {
         self.heard_at = now;
         self.silences = 0;
     }
 }
 
 impl Client {
-    pub(super) fn connected(&mut self, link: LinkId) {
-        if self.link.is(link) && matches!(self.link.phase, LinkPhase::Connecting(_)) {
+    pub(super) fn on_connected(&mut self, link: LinkId) {
+        if self.link.is_current(link) && matches!(self.link.phase, LinkPhase::Connecting(_)) {
             self.link.phase = LinkPhase::Greeting(self.now);
-            self.link.heard(self.now);
+            self.link.on_received(self.now);
         }
     }
 
     /// Handles the server's hello.
-    pub(super) fn greeted(&mut self) {
+    pub(super) fn on_hello(&mut self) {
         if matches!(self.link.phase, LinkPhase::Greeting(_)) {
-            self.join();
+            self.open_or_resume_session();
         }
     }
 
     /// Starts to send requests, after the session is proved or if there is none.
-    pub(super) fn joined(&mut self) {
+    pub(super) fn on_link_ready(&mut self) {
         self.link.phase = LinkPhase::Ready;
         self.link.failures = 0;
         self.link.ready_at = self.link.ready_at.or(Some(self.now));
         self.send_all();
-        self.wake_by(self.now);
+        self.schedule_wake(self.now);
     }
 
     /// Closes the connection, and goes on to the next server.
@@ -140,7 +140,7 @@ impl Client {
         }
         let link = self.link.id();
         self.out.push(Output::Disconnect { link });
-        self.link_down();
+        self.on_link_down();
     }
 
     /// Closes a connection that works, and connects to `server` at once.
@@ -148,38 +148,38 @@ impl Client {
         self.drop_link();
         (self.link.server, self.link.useless) = (server, 0);
         self.link.phase = LinkPhase::Down(self.now);
-        self.wake_by(self.now);
+        self.schedule_wake(self.now);
     }
 
     /// Handles the end of the connection. Requests in flight have no answer.
-    pub(super) fn link_down(&mut self) {
+    pub(super) fn on_link_down(&mut self) {
         let servers = u32::try_from(self.settings.servers).unwrap_or(u32::MAX);
-        let rounds = self.link.left() / servers;
+        let rounds = self.link.failed_link_count() / servers;
         match self.link.ready_at.take() {
-            Some(since) if self.now.since(since) >= LASTING => self.link.useless = 1,
+            Some(since) if self.now.since(since) >= STABLE_LINK_AGE => self.link.useless = 1,
             Some(_) => self.link.useless = self.link.useless.saturating_add(1),
             None => self.link.failures = self.link.failures.saturating_add(1),
         }
         self.link.server = (self.link.server + 1) % self.settings.servers;
-        if let Some(left) = self.nearest.link_down() {
+        if let Some(left) = self.nearest.on_link_down() {
             self.link.server = left;
         }
         self.link.full_since = None;
         self.link.rejoin_at = None;
         // Another server may work, so it is tried at once. After all have failed, the client
         // pauses.
-        let delay = match self.link.left() < servers {
+        let delay = match self.link.failed_link_count() < servers {
             true => Duration::ZERO,
             false => self.backoff(rounds),
         };
         self.link.phase = LinkPhase::Down(self.now.plus(delay));
-        self.caller = self.settings.caller();
+        self.caller = self.settings.new_connection();
         self.incoming.clear();
         self.outgoing.clear();
-        self.forget_attempts();
-        self.session_is_far();
+        self.drop_link_requests();
+        self.on_session_disconnected();
         self.link.asked = None;
-        self.wake_by(self.now.plus(delay));
+        self.schedule_wake(self.now.plus(delay));
     }
 
     /// From the next connection on the client has the rights of this API key's user.
@@ -189,7 +189,7 @@ impl Client {
             self.link.phase,
             LinkPhase::Down(_) | LinkPhase::Connecting(_)
         ) {
-            self.caller = self.settings.caller();
+            self.caller = self.settings.new_connection();
         }
     }
 
@@ -197,11 +197,11 @@ impl Client {
     /// server do not all return at once.
     pub(super) fn backoff(&mut self, tries: u32) -> Duration {
         let longest = BACKOFF_MIN.saturating_mul(1 << tries.min(10));
-        self.half_to_all(longest.min(BACKOFF_MAX))
+        self.jitter(longest.min(BACKOFF_MAX))
     }
 
     /// A random time between half and all of `longest`.
-    pub(super) fn half_to_all(&mut self, longest: Duration) -> Duration {
+    pub(super) fn jitter(&mut self, longest: Duration) -> Duration {
         let half = longest / 2;
         let nanos = u64::try_from(half.as_nanos()).unwrap_or(u64::MAX);
         half + Duration::from_nanos(self.rng.below(nanos))
@@ -210,9 +210,9 @@ impl Client {
     /// Leaves a server that refuses everything because it is full, since it may be cut off from the
     /// cluster. The client reconnects even if it knows only one address, because that may be a name
     /// with several servers or a load balancer.
-    pub(super) fn refused_as_full(&mut self) {
+    pub(super) fn on_server_full(&mut self) {
         let since = *self.link.full_since.get_or_insert(self.now);
-        if self.now.since(since) >= FULL_PATIENCE {
+        if self.now.since(since) >= SERVER_FULL_TIMEOUT {
             self.drop_link();
         }
     }
@@ -220,80 +220,80 @@ impl Client {
     /// Opens or proves the session again after a while, on this connection or the next.
     pub(super) fn rejoin_at(&mut self, when: HostTime) {
         self.link.rejoin_at = Some(when);
-        self.wake_by(when);
+        self.schedule_wake(when);
     }
 
-    pub(super) const fn quorum_serves(&mut self) {
+    pub(super) const fn on_quorum_confirmed(&mut self) {
         (self.link.full_since, self.link.useless) = (None, 0);
-        self.nearest.is_served();
+        self.nearest.confirm_move();
     }
 
-    pub(super) fn link_due(&mut self) {
+    pub(super) fn tick_link(&mut self) {
         let now = self.now;
         match self.link.phase {
-            LinkPhase::Down(at) if at > now => self.wake_by(at),
+            LinkPhase::Down(at) if at > now => self.schedule_wake(at),
             LinkPhase::Down(_) => {
                 self.link.number += 1;
                 self.link.phase = LinkPhase::Connecting(now);
-                self.link.heard(now);
+                self.link.on_received(now);
                 self.out.push(Output::Connect {
                     link: self.link.id(),
                     server: self.link.server,
                 });
-                self.wake_by(now.plus(CONNECT_PATIENCE));
+                self.schedule_wake(now.plus(CONNECT_TIMEOUT));
             }
             LinkPhase::Connecting(since) | LinkPhase::Greeting(since) => {
-                let patience = since.plus(CONNECT_PATIENCE);
+                let patience = since.plus(CONNECT_TIMEOUT);
                 match now >= patience {
                     true => self.drop_link(),
-                    false => self.wake_by(patience),
+                    false => self.schedule_wake(patience),
                 }
             }
             LinkPhase::Joining | LinkPhase::Ready => {
                 match self.link.rejoin_at {
                     Some(at) if now >= at => {
                         self.link.rejoin_at = None;
-                        self.join();
+                        self.open_or_resume_session();
                     }
-                    Some(at) => self.wake_by(at),
+                    Some(at) => self.schedule_wake(at),
                     None => {}
                 }
-                self.listen();
+                self.ping_if_silent();
             }
         }
     }
 
     /// Pings a silent server to find out whether it is dead, if something waits for it.
-    fn listen(&mut self) {
+    fn ping_if_silent(&mut self) {
         let now = self.now;
         let silences = self.link.silences + 1;
         // A session that depends on the connection needs regular pings, also if other answers
         // arrive: only a ping tells how recent its answer is.
-        let last = match self.lives_connected() {
+        let last = match self.is_session_connection_bound() {
             true => self.link.asked_at,
             false => self.link.heard_at.max(self.link.asked_at),
         };
-        let patience = last.plus(SILENCE);
+        let patience = last.plus(PING_AFTER);
         if now < patience {
-            return self.wake_by(patience);
+            return self.schedule_wake(patience);
         }
         if self.pending.is_empty() && self.holds.is_empty() && self.session.open.is_none() {
-            self.link.heard(now);
-            return self.wake_by(now.plus(SILENCE));
+            self.link.on_received(now);
+            return self.schedule_wake(now.plus(PING_AFTER));
         }
-        if silences > SILENCES {
+        if silences > MISSED_PINGS_MAX {
             return self.drop_link();
         }
         self.link.silences = silences;
         self.link.asked_at = now;
-        let id = self.new_id();
+        let id = self.next_request_id();
         self.link.asked.get_or_insert((id, now));
-        self.caller.ping(id, &mut self.outgoing);
-        self.wake_by(now.plus(SILENCE));
+        self.caller.write_ping(id, &mut self.outgoing);
+        self.schedule_wake(now.plus(PING_AFTER));
     }
 
     /// Drops requests that the client makes again with new ids on the next connection.
-    fn forget_attempts(&mut self) {
+    fn drop_link_requests(&mut self) {
         self.pending.retain(|_, pending| match pending.kind {
             RequestPurpose::Call(_) | RequestPurpose::Quiet | RequestPurpose::Open => true,
             RequestPurpose::Resume | RequestPurpose::KeepAlive | RequestPurpose::Renewal(_) => {
@@ -302,7 +302,7 @@ impl Client {
         });
         self.pending
             .values_mut()
-            .for_each(PendingRequest::lose_answer);
+            .for_each(PendingRequest::mark_answer_lost);
         for hold in self.holds.values_mut() {
             hold.renewing = None;
         }

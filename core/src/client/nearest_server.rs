@@ -7,7 +7,7 @@
 //! open, and in which the session and every grant would outlast a move that fails.
 
 use super::link::LinkPhase;
-use super::{CONNECT_PATIENCE, Client, LatencyProbe};
+use super::{CONNECT_TIMEOUT, Client, LatencyProbe};
 use crate::base::ids::ClusterId;
 use crate::base::time::HostTime;
 use alloc::vec::Vec;
@@ -15,7 +15,7 @@ use core::time::Duration;
 
 /// The longest pause before the first measurement, and before the one that confirms a nearer
 /// server. A program that ends within half of it measures nothing.
-const SOON: Duration = Duration::from_secs(10);
+const EARLY_MEASURE_PAUSE_MAX: Duration = Duration::from_secs(10);
 /// A nearer server saves at least this time, so that clients stay spread over one site's servers.
 const GAIN_MIN: Duration = Duration::from_millis(2);
 /// A nearer server saves at least one part in so many of the round trip.
@@ -25,11 +25,11 @@ const WINS_MIN: u32 = 2;
 /// The most recent moves that count.
 const MOVES_MAX: u32 = 5;
 /// How long a move may take before the client returns.
-const MOVE_PATIENCE: Duration = CONNECT_PATIENCE;
+const MOVE_TIMEOUT: Duration = CONNECT_TIMEOUT;
 /// How long the session and each grant must last for a move to begin.
-const SLACK: Duration = MOVE_PATIENCE.saturating_mul(4);
+const SLACK: Duration = MOVE_TIMEOUT.saturating_mul(4);
 /// How often the client looks through its grants while they keep it from moving.
-const LOOK_EVERY: Duration = Duration::from_millis(100);
+const MOVE_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// What the client knows about the distance of its servers.
 #[derive(Debug, Default)]
@@ -51,24 +51,24 @@ pub(super) struct NearestServer {
 }
 
 impl NearestServer {
-    pub(super) const fn belongs_to(&mut self, cluster: ClusterId) {
+    pub(super) const fn set_cluster(&mut self, cluster: ClusterId) {
         self.cluster = Some(cluster);
     }
 
-    pub(super) const fn is_served(&mut self) {
+    pub(super) const fn confirm_move(&mut self) {
         self.left = None;
     }
 
     /// Forgets the comparisons with a server whose connection has ended. Returns the server to go
     /// back to, if that connection was a move that failed.
-    pub(super) fn link_down(&mut self) -> Option<usize> {
+    pub(super) fn on_link_down(&mut self) -> Option<usize> {
         self.wins.fill(0);
         (self.target, self.return_at) = (None, None);
         self.left.take()
     }
 
     /// Compares the round trips of all servers with `own`, that of the client's server.
-    fn compare(&mut self, own: Option<Duration>, round_trips: &[Option<Duration>]) {
+    fn compare_round_trips(&mut self, own: Option<Duration>, round_trips: &[Option<Duration>]) {
         let is_nearer = |(own, other): (Duration, Duration)| {
             own.saturating_sub(other) >= GAIN_MIN.max(own / GAIN_PARTS)
         };
@@ -95,32 +95,32 @@ impl Client {
     pub fn pause_before_measuring(&mut self, longest: Duration) -> Option<Duration> {
         let wins = self.nearest.wins.iter().max();
         let longest = match wins.is_none_or(|wins| *wins == 1) {
-            true => longest.min(SOON),
+            true => longest.min(EARLY_MEASURE_PAUSE_MAX),
             false => longest,
         };
-        (self.settings.servers > 1).then(|| self.half_to_all(longest))
+        (self.settings.servers > 1).then(|| self.jitter(longest))
     }
 
     /// Begins the measurement of one server, for [`super::Input::Measured`].
-    pub fn probe(&self) -> LatencyProbe {
+    pub fn new_probe(&self) -> LatencyProbe {
         LatencyProbe::new(&self.settings, self.nearest.cluster)
     }
 
-    pub(super) fn measured(&mut self, round_trips: &[Option<Duration>]) {
+    pub(super) fn on_measured(&mut self, round_trips: &[Option<Duration>]) {
         assert!(
             round_trips.len() == self.settings.servers,
             "each server is measured"
         );
         let own = round_trips.get(self.link.server()).copied().flatten();
-        self.nearest.compare(own, round_trips);
+        self.nearest.compare_round_trips(own, round_trips);
     }
 
     /// Begins a move if this is the moment for it, and gives up one that takes too long.
-    pub(super) fn move_due(&mut self) {
+    pub(super) fn tick_server_move(&mut self) {
         if self.link.phase != LinkPhase::Ready {
             return match self.nearest.return_at {
                 Some(at) if self.now >= at => self.drop_link(),
-                Some(at) => self.wake_by(at),
+                Some(at) => self.schedule_wake(at),
                 None => {}
             };
         }
@@ -131,21 +131,24 @@ impl Client {
         if !self.pending.is_empty() || self.now < self.nearest.look_at {
             return;
         }
-        if !self.all_lasts_until(self.now.plus(SLACK)) {
-            self.nearest.look_at = self.now.plus(LOOK_EVERY);
+        if !self.is_all_valid_until(self.now.plus(SLACK)) {
+            self.nearest.look_at = self.now.plus(MOVE_POLL_INTERVAL);
             return;
         }
         let left = self.link.server();
         self.move_link(target);
         self.nearest.left = Some(left);
-        self.nearest.return_at = Some(self.now.plus(MOVE_PATIENCE));
+        self.nearest.return_at = Some(self.now.plus(MOVE_TIMEOUT));
         self.nearest.moves = MOVES_MAX.min(self.nearest.moves + 1);
     }
 
     /// Whether the session and all grants last until `end` without a renewal.
-    fn all_lasts_until(&self, end: HostTime) -> bool {
-        let session = self.session.open.iter().map(|open| open.until());
-        let grants = self.holds.values().filter_map(|hold| self.until(hold));
+    fn is_all_valid_until(&self, end: HostTime) -> bool {
+        let session = self.session.open.iter().map(|open| open.valid_until());
+        let grants = self
+            .holds
+            .values()
+            .filter_map(|hold| self.grant_valid_until(hold));
         session.chain(grants).all(|until| until >= end)
     }
 }

@@ -107,19 +107,19 @@ impl PendingRequest {
 
     /// Whether it releases something. The client repeats it until a server answers, even without a
     /// caller.
-    pub(super) const fn gives_back(&self) -> bool {
+    pub(super) const fn is_release(&self) -> bool {
         self.ask.gives_back().is_some() || matches!(self.ask, ClientRequest::CloseSession { .. })
     }
 
     /// Whether it ends a whole grant or session, which cannot happen twice.
-    const fn ends_grant_once(&self) -> bool {
-        self.gives_back() && !matches!(self.ask, ClientRequest::Release { all: false, .. })
+    const fn is_final_release(&self) -> bool {
+        self.is_release() && !matches!(self.ask, ClientRequest::Release { all: false, .. })
     }
 
     /// Whether it ends this grant with all its entries.
     pub(super) fn ends_grant(&self, fence: Fence) -> bool {
         let proof = self.ask.gives_back();
-        self.ends_grant_once() && proof.is_some_and(|proof| proof.fence == fence)
+        self.is_final_release() && proof.is_some_and(|proof| proof.fence == fence)
     }
 
     /// Whether another attempt could be executed a second time, because the log may have forgotten
@@ -127,17 +127,17 @@ impl PendingRequest {
     pub(super) fn has_outlived_its_key(&self, now: HostTime) -> bool {
         let has_key = matches!(self.client, Some(command::RetryIdentity::Key(_)));
         let is_old = |sent| now.since(sent) >= KEY_RETRY_MAX;
-        let may_repeat = !self.terms.counts || self.is_claim() || self.ends_grant_once();
+        let may_repeat = !self.terms.counts || self.is_claim() || self.is_final_release();
         has_key && !may_repeat && self.is_doubtful && self.first_sent.is_some_and(is_old)
     }
 
     /// Whether it may have changed something, or may still do so.
-    pub(super) const fn may_be_done(&self) -> bool {
+    pub(super) const fn may_have_applied(&self) -> bool {
         !self.ask.is_query() && (self.is_doubtful || self.sent.is_some())
     }
 
     /// Marks the answer as lost, because the connection is gone.
-    pub(super) fn lose_answer(&mut self) {
+    pub(super) fn mark_answer_lost(&mut self) {
         if self.sent.is_some() {
             self.is_doubtful = true;
             self.put_off_by = None;
@@ -147,7 +147,7 @@ impl PendingRequest {
 
     /// Notes that a server postponed the request. That this attempt was not applied does not settle
     /// earlier ones.
-    pub(super) fn put_off(&mut self, no: Rejection) {
+    pub(super) fn on_postponed(&mut self, no: Rejection) {
         self.is_doubtful |= no.outcome != Outcome::NotApplied;
         self.put_off_by = Some(Box::new(no));
         self.sent = None;
@@ -172,14 +172,13 @@ impl PendingRequest {
 
     /// When the server has had the longest time for its answer. `None` if the request waits there
     /// and may take longer.
-    pub(super) fn late_at(&self, share: Duration) -> Option<HostTime> {
+    pub(super) fn answer_deadline(&self, share: Duration) -> Option<HostTime> {
         let waits = self.is_queued || matches!(self.ask, ClientRequest::Watch(_));
         let sent = self.sent.filter(|_| !waits)?;
         Some(sent.plus(share))
     }
 
-    /// The locks that it claims.
-    pub(super) const fn claimed(&self) -> Option<&LockSet> {
+    pub(super) const fn claimed_locks(&self) -> Option<&LockSet> {
         if let ClientRequest::Acquire(acquire) = &self.ask {
             Some(&acquire.parts)
         } else if let ClientRequest::Convert(convert) = &self.ask {
@@ -190,9 +189,9 @@ impl PendingRequest {
     }
 
     /// The grant that this request may have replaced by another one.
-    pub(super) const fn doubted(&self) -> Option<Fence> {
+    pub(super) const fn converted_fence(&self) -> Option<Fence> {
         if let ClientRequest::Convert(convert) = &self.ask
-            && self.may_be_done()
+            && self.may_have_applied()
         {
             return Some(convert.fence);
         }

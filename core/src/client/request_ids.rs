@@ -12,7 +12,7 @@ use alloc::vec::Vec;
 impl Client {
     /// How servers recognize a retry of this request. Only claims and requests that must not be
     /// done twice need it. `None` if the request has to wait for a number in its session (rule 38).
-    pub(super) fn identity(&mut self, id: RequestId) -> Option<command::RetryIdentity> {
+    pub(super) fn retry_identity(&mut self, id: RequestId) -> Option<command::RetryIdentity> {
         let pending = self.pending.get(&id)?;
         let oldest = self.unanswered.first().copied();
         match pending.client {
@@ -32,17 +32,17 @@ impl Client {
             return Some(key.map_or(command::RetryIdentity::None, command::RetryIdentity::Key));
         }
         let session = self.session.id();
-        let Some(session) = session.filter(|session| may_be_numbered(&pending.ask, *session))
+        let Some(session) = session.filter(|session| can_have_session_seq(&pending.ask, *session))
         else {
             return Some(command::RetryIdentity::Key(id));
         };
-        if self.is_coming_back() || self.session.is_closing() {
+        if self.is_resuming() || self.session.is_closing() {
             return None;
         }
         let seq = self.next_seq;
         let done_through = oldest.unwrap_or(seq).before();
         // The last number of a full window is reserved for the request that can free the window.
-        let room = SESSION_WINDOW - u64::from(!self.ends_oldest(&pending.ask));
+        let room = SESSION_WINDOW - u64::from(!self.unblocks_oldest_request(&pending.ask));
         if seq.get() > done_through.get() + room {
             let needs_number =
                 pending.is_claim() || matches!(pending.ask, ClientRequest::Cancel { .. });
@@ -58,7 +58,7 @@ impl Client {
     }
 
     /// Whether this request ends the wait of the session's oldest request without an answer.
-    fn ends_oldest(&self, ask: &ClientRequest) -> bool {
+    fn unblocks_oldest_request(&self, ask: &ClientRequest) -> bool {
         let ClientRequest::Cancel { ticket } = ask else {
             return false;
         };
@@ -69,46 +69,49 @@ impl Client {
 
     /// Ends a request, unless it still waits. Other requests may have waited for its number in the
     /// session, or for its locks.
-    pub(super) fn settled(&mut self, id: RequestId, seq: Option<RequestSeq>) {
+    pub(super) fn on_request_settled(&mut self, id: RequestId, seq: Option<RequestSeq>) {
         if self.pending.contains_key(&id) {
             return;
         }
-        let (was_full, oldest) = (self.is_window_full(), self.unanswered.first().copied());
+        let (was_full, oldest) = (
+            self.is_session_window_full(),
+            self.unanswered.first().copied(),
+        );
         if seq.is_some_and(|seq| self.unanswered.remove(&seq)) {
             self.may_send |= was_full && self.unanswered.first().copied() != oldest;
         }
-        self.settle_locks(id);
+        self.unblock_claims(id);
     }
 
     /// Lets claims continue that waited for the end of this request because it is about the same
     /// locks.
-    fn settle_locks(&mut self, id: RequestId) {
-        let was_awaited = self.given_up.settle(id) | self.letting_go.settle(id);
+    fn unblock_claims(&mut self, id: RequestId) {
+        let was_awaited = self.given_up.remove(id) | self.letting_go.remove(id);
         self.may_send |= was_awaited;
     }
 
     /// Whether a claim would have to wait for a number in the session.
-    fn is_window_full(&self) -> bool {
+    fn is_session_window_full(&self) -> bool {
         let oldest = self.unanswered.first().copied().unwrap_or(self.next_seq);
         self.next_seq.get() >= oldest.before().get() + SESSION_WINDOW
     }
 
     /// Ends all calls that were made in a session that is gone.
-    pub(super) fn fail_session(&mut self, session: SessionId) {
+    pub(super) fn fail_session_calls(&mut self, session: SessionId) {
         let of_session = |pending: &PendingRequest| pending.session() == Some(session);
         let failed = self
             .pending
             .extract_if(.., |_, pending| of_session(pending));
         let failed: Vec<_> = failed.map(|(id, pending)| (id, pending.kind)).collect();
         for (id, kind) in failed {
-            self.settle_locks(id);
-            self.finish(kind, Err(Failed::SessionLost));
+            self.unblock_claims(id);
+            self.finish_request(kind, Err(Failed::SessionLost));
         }
     }
 }
 
 /// Whether a request may have a number in this session. A request that proves a grant outside the
 /// session may not, and so it does not end with the session.
-fn may_be_numbered(ask: &ClientRequest, session: SessionId) -> bool {
+fn can_have_session_seq(ask: &ClientRequest, session: SessionId) -> bool {
     ask.proved_in().is_none_or(|of| of == Some(session))
 }

@@ -54,8 +54,7 @@ impl Session {
         }
     }
 
-    /// Sets when to send the next keep-alive.
-    pub(super) const fn keep_at(&mut self, when: HostTime) {
+    pub(super) const fn schedule_keep_alive(&mut self, when: HostTime) {
         if let Some(open) = &mut self.open {
             open.keep_at = when;
         }
@@ -82,14 +81,16 @@ struct ConnectionDeadline {
 }
 
 impl ConnectionDeadline {
-    fn heard(&mut self, sent: HostTime) {
-        self.until = self.until.max(lease_validity::until(sent, self.grace));
+    fn extend(&mut self, sent: HostTime) {
+        self.until = self
+            .until
+            .max(lease_validity::valid_until(sent, self.grace));
     }
 }
 
 impl LiveSession {
     /// A session whose deadline is unknown, such as one that an earlier client opened.
-    const fn found(of: SessionText) -> Self {
+    const fn without_deadline(of: SessionText) -> Self {
         Self {
             id: of.session,
             secret: of.secret,
@@ -103,19 +104,19 @@ impl LiveSession {
     }
 
     /// Until when the client may rely on the session's grants.
-    pub(super) fn until(&self) -> HostTime {
+    pub(super) fn valid_until(&self) -> HostTime {
         let near = self.near.as_ref().map(|near| near.until);
         self.until.min(near.unwrap_or(HostTime::MAX))
     }
 
     /// How long the client may rely on the grants after the servers stop answering.
-    pub(super) fn trusted_for(&self) -> Duration {
+    pub(super) fn safe_ttl(&self) -> Duration {
         let grace = self.near.as_ref().map(|near| near.grace);
         self.ttl.min(grace.unwrap_or(self.ttl))
     }
 
     /// The latest end of a grant that an operator took or revoked.
-    pub(super) fn last_of(&self, fence: Fence) -> Option<HostTime> {
+    pub(super) fn forced_end_of(&self, fence: Fence) -> Option<HostTime> {
         let mut taken = self.taken.iter();
         let (_, last) = taken.find(|(taken, _)| *taken == fence)?;
         Some(*last)
@@ -127,8 +128,8 @@ impl Client {
     /// first ask for its content (`Query::SessionContents`). Until then no claim is sent in it,
     /// because its free request numbers are unknown.
     #[must_use]
-    pub fn resuming(mut self, session: SessionText) -> Self {
-        self.session.open = Some(LiveSession::found(session));
+    pub fn with_resumed_session(mut self, session: SessionText) -> Self {
+        self.session.open = Some(LiveSession::without_deadline(session));
         self.next_seq = RequestSeq::default();
         self
     }
@@ -143,23 +144,23 @@ impl Client {
     }
 
     /// Whether it resumes a session whose content it does not know.
-    pub(super) const fn is_coming_back(&self) -> bool {
+    pub(super) const fn is_resuming(&self) -> bool {
         self.next_seq.get() == 0
     }
 
     /// Takes the deadline of a resumed session from its content, which was asked for at `sent`.
-    pub(super) fn session_found(&mut self, sent: HostTime, of: &SessionContents) {
+    pub(super) fn on_session_contents(&mut self, sent: HostTime, of: &SessionContents) {
         let Some(open) = &mut self.session.open else {
             return;
         };
         let left = Duration::from_millis(of.remaining_ms);
         open.ttl = Duration::from_millis(of.ttl_ms);
-        open.until = open.until.max(lease_validity::until(sent, left));
+        open.until = open.until.max(lease_validity::valid_until(sent, left));
         if let (None, Some(grace_ms)) = (&open.near, of.grace_ms) {
             let grace = Duration::from_millis(grace_ms.into());
             open.near = Some(ConnectionDeadline {
                 grace,
-                until: lease_validity::until(sent, grace.min(left)),
+                until: lease_validity::valid_until(sent, grace.min(left)),
                 attached: false,
             });
         }
@@ -168,19 +169,19 @@ impl Client {
     }
 
     /// Opens the session, or proves it to a server that has not seen it.
-    pub(super) fn join(&mut self) {
+    pub(super) fn open_or_resume_session(&mut self) {
         self.link.phase = LinkPhase::Joining;
         if let Some(SessionText { session, secret }) = self.session() {
-            return self.attempt(
+            return self.start_request(
                 RequestPurpose::Resume,
                 ClientRequest::Resume { session, secret },
             );
         }
         let Some(settings) = &self.settings.session else {
-            return self.joined();
+            return self.on_link_ready();
         };
         if self.session.closed {
-            return self.joined();
+            return self.on_link_ready();
         }
         // All attempts have one id, so a retry finds the session that the first one opened.
         let opening = self
@@ -189,7 +190,7 @@ impl Client {
             .find(|(_, p)| p.kind == RequestPurpose::Open);
         if let Some((id, _)) = opening {
             let id = *id;
-            return self.send(id);
+            return self.send_request(id);
         }
         let ask = ClientRequest::OpenSession {
             ttl_ms: settings.ttl_ms,
@@ -197,11 +198,11 @@ impl Client {
             threads: settings.threads,
             grace_ms: settings.grace_ms,
         };
-        self.attempt(RequestPurpose::Open, ask);
+        self.start_request(RequestPurpose::Open, ask);
     }
 
     /// Handles the answer that the session is open. It was first asked for at `sent`.
-    pub(super) fn session_opened(&mut self, sent: HostTime, of: SessionText, ttl_ms: u64) {
+    pub(super) fn on_session_opened(&mut self, sent: HostTime, of: SessionText, ttl_ms: u64) {
         let ttl = Duration::from_millis(ttl_ms);
         let settings = self.settings.session.as_ref();
         let grace_ms = settings.and_then(|settings| settings.grace_ms);
@@ -209,7 +210,7 @@ impl Client {
             .map(Duration::from_millis)
             .map(|grace| ConnectionDeadline {
                 grace,
-                until: lease_validity::until(sent, grace),
+                until: lease_validity::valid_until(sent, grace),
                 attached: false,
             });
         // An earlier connection may have opened it, so a keep-alive must tie it to this one.
@@ -220,63 +221,68 @@ impl Client {
         };
         self.session.open = Some(LiveSession {
             ttl,
-            until: lease_validity::until(sent, ttl),
+            until: lease_validity::valid_until(sent, ttl),
             near,
             keep_at,
-            ..LiveSession::found(of)
+            ..LiveSession::without_deadline(of)
         });
         self.unanswered.clear();
         self.next_seq = RequestSeq::new(1);
-        self.joined();
+        self.on_link_ready();
     }
 
     /// Continues after the server accepted the session's secret. A keep-alive tells at once whether
     /// the session still exists.
-    pub(super) fn session_resumed(&mut self) {
-        self.session.keep_at(self.now);
-        self.joined();
+    pub(super) fn on_session_resumed(&mut self) {
+        self.session.schedule_keep_alive(self.now);
+        self.on_link_ready();
     }
 
     /// Handles the answer to a keep-alive that was sent at `sent`. Grants in `taken` are not
     /// extended.
-    pub(super) fn session_kept(&mut self, sent: HostTime, ttl_ms: u64, taken: &[TakenGrant]) {
+    pub(super) fn on_session_kept_alive(
+        &mut self,
+        sent: HostTime,
+        ttl_ms: u64,
+        taken: &[TakenGrant],
+    ) {
         let Some(open) = &mut self.session.open else {
             return;
         };
         let ttl = Duration::from_millis(ttl_ms);
         open.ttl = ttl;
         // The new deadline may be earlier, if the servers consider the connection lost.
-        open.until = lease_validity::until(sent, ttl);
+        open.until = lease_validity::valid_until(sent, ttl);
         if let Some(near) = &mut open.near {
             near.attached = true;
-            near.heard(sent);
+            near.extend(sent);
         }
         open.keep_at = sent.plus(ttl / 3).max(self.now);
         let last = |taken: &TakenGrant| {
             let left = Duration::from_millis(taken.remaining_ms);
-            (taken.fence, lease_validity::until(sent, left))
+            (taken.fence, lease_validity::valid_until(sent, left))
         };
         open.taken = taken.iter().map(last).collect();
         let keep_at = open.keep_at;
-        self.wake_by(keep_at);
+        self.schedule_wake(keep_at);
         for taken in taken.iter().filter(|taken| taken.remaining_ms == 0) {
-            drop(self.lose(taken.fence, Loss::Taken));
+            drop(self.lose_grant(taken.fence, Loss::Taken));
         }
-        self.session_extended();
+        self.extend_session_grants();
     }
 
     /// Extends a session that depends on connections, because the server answered a ping of `sent`.
-    pub(super) fn session_is_near(&mut self, sent: HostTime) {
+    pub(super) fn extend_connected_session(&mut self, sent: HostTime) {
         let open = self.session.open.as_mut();
         let near = open.and_then(|open| open.near.as_mut());
         if let Some(near) = near.filter(|near| near.attached) {
-            near.heard(sent);
-            self.session_extended();
+            near.extend(sent);
+            self.extend_session_grants();
         }
     }
 
     /// Notes that the connection is gone.
-    pub(super) fn session_is_far(&mut self) {
+    pub(super) fn on_session_disconnected(&mut self) {
         let open = self.session.open.as_mut();
         if let Some(near) = open.and_then(|open| open.near.as_mut()) {
             near.attached = false;
@@ -284,41 +290,41 @@ impl Client {
     }
 
     /// Whether the session depends on the connection, so that the server must be pinged regularly.
-    pub(super) fn lives_connected(&self) -> bool {
+    pub(super) fn is_session_connection_bound(&self) -> bool {
         let open = self.session.open.as_ref();
         open.is_some_and(|open| open.near.is_some())
     }
 
     /// Keeps the session alive at once, because something may have happened to it. An answer that
     /// is already on its way does not count.
-    pub(super) fn session_in_doubt(&mut self) {
+    pub(super) fn recheck_session(&mut self) {
         self.session.keeping = None;
-        self.session.keep_at(self.now);
+        self.session.schedule_keep_alive(self.now);
     }
 
     /// Tries a keep-alive again later, because it was refused for the moment.
-    pub(super) fn session_not_kept(&mut self) {
+    pub(super) fn retry_keep_alive_later(&mut self) {
         let again = self.now.plus(self.backoff(0));
-        self.session.keep_at(again);
-        self.wake_by(again);
+        self.session.schedule_keep_alive(again);
+        self.schedule_wake(again);
     }
 
     /// Handles the end of the session: its grants are lost, and its calls have no answer. The
     /// client opens another one.
-    pub(super) fn session_gone(&mut self, loss: Loss) {
+    pub(super) fn on_session_lost(&mut self, loss: Loss) {
         let Some(open) = self.session.open.take() else {
             return;
         };
         if !open.closing {
             self.out.push(Output::SessionLost(loss));
         }
-        let wants_no_other = self.is_coming_back() || open.closing;
+        let wants_no_other = self.is_resuming() || open.closing;
         self.end_session(open.id, loss);
         // A caller that resumed or closed the session may want no other one. The next claim opens
         // one.
         self.session.closed = wants_no_other && !self.has_claims();
         if matches!(self.link.phase, LinkPhase::Joining | LinkPhase::Ready) {
-            self.join();
+            self.open_or_resume_session();
         }
     }
 
@@ -326,21 +332,21 @@ impl Client {
     fn end_session(&mut self, session: SessionId, loss: Loss) {
         self.session.keeping = None;
         self.unanswered.clear();
-        self.lose_session(session, loss);
-        self.fail_session(session);
+        self.lose_session_grants(session, loss);
+        self.fail_session_calls(session);
     }
 
     /// Fails all claims, because no session can be opened. The next claim tries again. Requests
     /// that need no session continue.
-    pub(super) fn session_refused(&mut self, no: &Rejection) {
+    pub(super) fn on_session_refused(&mut self, no: &Rejection) {
         self.fail_claims(no);
         self.session.closed = true;
-        self.joined();
+        self.on_link_ready();
     }
 
     /// Handles the confirmation that the caller's session is closed. If there are new claims,
     /// another one is opened.
-    pub(super) fn session_closed(&mut self, session: SessionId) {
+    pub(super) fn on_session_closed(&mut self, session: SessionId) {
         if self.session.id() != Some(session) {
             return;
         }
@@ -348,21 +354,21 @@ impl Client {
         self.session.closed = true;
         self.end_session(session, Loss::Session);
         if self.has_claims() {
-            self.reopen();
+            self.reopen_session();
         }
     }
 
     /// Opens another session for a call after the last one was closed.
-    pub(super) fn reopen(&mut self) {
+    pub(super) fn reopen_session(&mut self) {
         if self.session.closed && self.session.open.is_none() {
             self.session.closed = false;
             if self.link.phase == LinkPhase::Ready {
-                self.join();
+                self.open_or_resume_session();
             }
         }
     }
 
-    pub(super) fn session_due(&mut self) {
+    pub(super) fn tick_session(&mut self) {
         let Some(open) = &self.session.open else {
             return;
         };
@@ -371,12 +377,12 @@ impl Client {
         }
         let (session, keep_at) = (open.id, open.keep_at);
         if self.now >= keep_at {
-            self.attempt(
+            self.start_request(
                 RequestPurpose::KeepAlive,
                 ClientRequest::KeepAlive { session },
             );
         } else {
-            self.wake_by(keep_at);
+            self.schedule_wake(keep_at);
         }
     }
 }

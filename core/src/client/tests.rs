@@ -83,14 +83,14 @@ struct World {
 
 impl World {
     fn new(servers: usize, session_ttl_ms: Option<u64>) -> Self {
-        Self::of(settings(servers, session_ttl_ms))
+        Self::from_settings(settings(servers, session_ttl_ms))
     }
 
-    fn of(settings: Settings) -> Self {
-        Self::with(Client::new(settings, Seed::new(1), BEGAN))
+    fn from_settings(settings: Settings) -> Self {
+        Self::from_client(Client::new(settings, Seed::new(1), BEGAN))
     }
 
-    fn with(client: Client) -> Self {
+    fn from_client(client: Client) -> Self {
         let mut world = Self {
             client,
             connection: None,
@@ -107,14 +107,14 @@ impl World {
     }
 
     /// A connected client without a session.
-    fn plain() -> Self {
+    fn without_session() -> Self {
         let world = Self::new(2, None);
         assert!(world.connection.is_some());
         world
     }
 
     /// A client with an open session of 10 s.
-    fn session() -> Self {
+    fn with_session() -> Self {
         let mut world = Self::new(2, Some(10_000));
         world.answer(&opened());
         assert!(world.asked.is_empty());
@@ -129,7 +129,7 @@ impl World {
                 self.client.step(self.now, input, &mut out);
             }
             for output in out {
-                self.output(output, &mut inputs);
+                self.handle_output(output, &mut inputs);
             }
             if !inputs.is_empty() {
                 inputs.push(Input::Flush);
@@ -137,7 +137,7 @@ impl World {
         }
     }
 
-    fn output(&mut self, output: Output, inputs: &mut Vec<Input>) {
+    fn handle_output(&mut self, output: Output, inputs: &mut Vec<Input>) {
         match output {
             Output::Connect { link, server } => {
                 self.asked.clear();
@@ -165,7 +165,7 @@ impl World {
                 assert_eq!(*of, link);
                 let (mut bytes, mut out) = (BytesMut::from(&bytes[..]), BytesMut::new());
                 connection
-                    .read(&config(), &mut bytes, &mut self.asked, &mut out)
+                    .read_requests(&config(), &mut bytes, &mut self.asked, &mut out)
                     .unwrap();
                 if !out.is_empty() && !self.is_deaf {
                     let bytes = out.freeze();
@@ -184,20 +184,20 @@ impl World {
     }
 
     fn reply(&mut self, number: u64, reply: &Reply) {
-        self.reply_under(&config(), number, reply);
+        self.reply_with_config(&config(), number, reply);
     }
 
     /// A server with this configuration answers.
-    fn reply_under(&mut self, config: &Config, number: u64, reply: &Reply) {
+    fn reply_with_config(&mut self, config: &Config, number: u64, reply: &Reply) {
         let (link, connection) = self.connection.as_mut().unwrap();
         let (link, mut out) = (*link, BytesMut::new());
-        assert!(connection.reply(config, number, reply, &mut out));
+        assert!(connection.write_reply(config, number, reply, &mut out));
         let bytes = out.freeze();
         self.step(Input::Received { link, bytes });
     }
 
     /// The open requests that `is_it` accepts, in order. They stay open.
-    fn asked_for(&self, is_it: impl Fn(&ClientRequest) -> bool) -> Vec<IncomingRequest> {
+    fn open_requests(&self, is_it: impl Fn(&ClientRequest) -> bool) -> Vec<IncomingRequest> {
         let asked = self.asked.iter();
         asked
             .filter(|asked| is_it(&asked.request.ask))
@@ -207,7 +207,7 @@ impl World {
 
     /// The server answers what the client sends on its own, to resume and to keep its session
     /// alive.
-    fn answer_keeping(&mut self) {
+    fn answer_keep_alives(&mut self) {
         let is_resume =
             |asked: &IncomingRequest| matches!(asked.request.ask, ClientRequest::Resume { .. });
         let is_kept =
@@ -221,13 +221,13 @@ impl World {
             let reply = if is_resume(&asked) {
                 Reply::Resumed
             } else {
-                kept()
+                kept_alive()
             };
             self.reply(asked.number, &reply);
         }
     }
 
-    fn want(&mut self, want: ClientCall) -> CallId {
+    fn call(&mut self, want: ClientCall) -> CallId {
         self.calls += 1;
         let call = CallId(self.calls);
         self.step(Input::Call { call, want });
@@ -235,7 +235,7 @@ impl World {
     }
 
     /// Lets time pass and wakes the client when it wants to be woken. Pings are answered.
-    fn pass(&mut self, ms: u64) {
+    fn advance(&mut self, ms: u64) {
         let end = self.now.plus(Duration::from_millis(ms));
         while self.client.wake_at() <= end {
             self.now = self.now.max(self.client.wake_at());
@@ -246,20 +246,20 @@ impl World {
     }
 
     /// The server dies, and the next one takes over at once.
-    fn server_dies(&mut self) {
+    fn fail_over(&mut self) {
         let (link, _) = self.connection.take().unwrap();
         self.asked.clear();
         self.step(Input::Down { link });
     }
 
-    fn take_heard(&mut self) -> Vec<Output> {
+    fn take_outputs(&mut self) -> Vec<Output> {
         core::mem::take(&mut self.heard)
     }
 
     /// How many milliseconds from now the client relies on the grant. `None` if it does not rely on
     /// it, or if the grant has no end.
-    fn believes_ms(&self) -> Option<u64> {
-        let until = self.client.belief(FENCE)??;
+    fn validity_ms(&self) -> Option<u64> {
+        let until = self.client.valid_until(FENCE)??;
         Some(u64::try_from(until.since(self.now).as_millis()).unwrap())
     }
 }
@@ -282,7 +282,7 @@ fn opened() -> Reply {
     decided(answer, Some(SECRET))
 }
 
-fn kept() -> Reply {
+fn kept_alive() -> Reply {
     let answer = Answer::KeptAlive {
         session: SESSION,
         ttl_ms: 10_000,
@@ -377,7 +377,7 @@ fn is_release(ask: &ClientRequest) -> bool {
     matches!(ask, ClientRequest::Release { proof, .. } if proof.fence == FENCE)
 }
 
-fn failed(world: &World, of: CallId) -> Option<&Failed> {
+fn failure_of(world: &World, of: CallId) -> Option<&Failed> {
     world.heard.iter().find_map(|output| match output {
         Output::Answer {
             call,

@@ -7,7 +7,7 @@ use core::ops::Bound::{Excluded, Included};
 
 mod capacity;
 
-pub use capacity::{LaneCounts, has_room};
+pub use capacity::{LaneCounts, has_capacity};
 
 /// The items that keep their order among each other.
 #[derive(Clone, Copy, Debug, Default, Eq, Ord, PartialEq, PartialOrd)]
@@ -77,7 +77,7 @@ impl<T> FairQueue<T> {
     }
 
     /// The number of items in a lane.
-    pub fn len_of(&self, lane: Lane) -> usize {
+    pub fn lane_len(&self, lane: Lane) -> usize {
         self.lanes.get(&lane).map_or(0, VecDeque::len)
     }
 

@@ -2,7 +2,7 @@
 //! and servers can have different seeds. The seed prevents clients from choosing keys that collide.
 
 use super::table::{Ref, Table};
-use crate::base::hash::hash64_after;
+use crate::base::hash::hash64_seeded;
 use crate::base::ids::{Seed, ZoneId};
 use alloc::vec::Vec;
 use hashbrown::HashTable;
@@ -27,7 +27,7 @@ impl NameHasher {
 
     /// The hash of a name in a zone.
     pub(crate) fn hash(self, zone: ZoneId, name: &[u8]) -> u64 {
-        hash64_after(self.seed.wrapping_add(u64::from(zone.get())), name)
+        hash64_seeded(self.seed.wrapping_add(u64::from(zone.get())), name)
     }
 }
 
@@ -47,7 +47,7 @@ impl<T> Default for HashIndex<T> {
 
 impl<T> HashIndex<T> {
     /// The position of the table for a hash.
-    fn place_of(&self, hash: u64) -> usize {
+    fn shard_index(&self, hash: u64) -> usize {
         if self.shards.len() > 1 {
             shard_of(hash)
         } else {
@@ -56,7 +56,7 @@ impl<T> HashIndex<T> {
     }
 
     /// Makes the tables for this many records. `rehash` returns the hash of present records.
-    fn make_tables(&mut self, records: usize, rehash: impl Fn(Ref<T>) -> u64) {
+    fn make_shards(&mut self, records: usize, rehash: impl Fn(Ref<T>) -> u64) {
         let count = if records > SINGLE_MAX { SHARDS } else { 1 };
         if self.shards.len() >= count {
             return;
@@ -64,12 +64,12 @@ impl<T> HashIndex<T> {
         let single = self.shards.pop();
         self.shards.resize_with(count, HashTable::new);
         for at in single.into_iter().flatten() {
-            self.put(rehash(at), at, &rehash);
+            self.insert_into_shard(rehash(at), at, &rehash);
         }
     }
 
-    fn put(&mut self, hash: u64, at: Ref<T>, rehash: &impl Fn(Ref<T>) -> u64) {
-        let place = self.place_of(hash);
+    fn insert_into_shard(&mut self, hash: u64, at: Ref<T>, rehash: &impl Fn(Ref<T>) -> u64) {
+        let place = self.shard_index(hash);
         if let Some(shard) = self.shards.get_mut(place) {
             shard.insert_unique(hash, at, |at| rehash(*at));
         }
@@ -78,7 +78,7 @@ impl<T> HashIndex<T> {
     /// Reserves space for this many records in an empty index.
     pub(crate) fn reserve(&mut self, records: usize) {
         assert!(self.len() == 0, "nothing has a place yet");
-        self.make_tables(records, |_| 0);
+        self.make_shards(records, |_| 0);
         let each = records.div_ceil(self.shards.len());
         for shard in &mut self.shards {
             shard.reserve(each, |_| 0);
@@ -87,30 +87,30 @@ impl<T> HashIndex<T> {
 
     /// The record with this hash for which `is` returns true.
     pub(crate) fn find(&self, hash: u64, mut is: impl FnMut(Ref<T>) -> bool) -> Option<Ref<T>> {
-        let shard = self.shards.get(self.place_of(hash))?;
+        let shard = self.shards.get(self.shard_index(hash))?;
         shard.find(hash, |at| is(*at)).copied()
     }
 
     /// Adds a record that is not in the index. `rehash` returns the hash of present records.
     pub(crate) fn insert(&mut self, hash: u64, at: Ref<T>, rehash: impl Fn(Ref<T>) -> u64) {
         if self.shards.len() < SHARDS {
-            self.make_tables(self.len() + 1, &rehash);
+            self.make_shards(self.len() + 1, &rehash);
         }
-        self.put(hash, at, &rehash);
+        self.insert_into_shard(hash, at, &rehash);
     }
 
     /// Builds an index of `all` records with their hashes. Each table has its final size from the
     /// start. `None` if two records are the same.
-    fn of(
+    fn from_hashes(
         mut all: Vec<(u64, Ref<T>)>,
         is_same: impl Fn(Ref<T>, Ref<T>) -> bool,
         rehash: impl Fn(Ref<T>) -> u64,
     ) -> Option<Self> {
         let mut index = Self::default();
-        index.make_tables(all.len(), &rehash);
+        index.make_shards(all.len(), &rehash);
         all.sort_unstable_by_key(|(hash, _)| shard_of(*hash));
         for of_shard in all.chunk_by(|(a, _), (b, _)| shard_of(*a) == shard_of(*b)) {
-            let number = of_shard.first().map(|(hash, _)| index.place_of(*hash))?;
+            let number = of_shard.first().map(|(hash, _)| index.shard_index(*hash))?;
             let shard = index.shards.get_mut(number)?;
             shard.reserve(of_shard.len(), |at| rehash(*at));
             for (hash, at) in of_shard {
@@ -125,7 +125,7 @@ impl<T> HashIndex<T> {
 
     /// Builds an index of the records of a table that have a hash. `None` if two of them have the
     /// same name.
-    pub(crate) fn of_table(
+    pub(crate) fn from_table(
         table: &Table<T>,
         hash: impl Fn(&T) -> Option<u64>,
         is_same: impl Fn(&T, &T) -> bool,
@@ -135,7 +135,7 @@ impl<T> HashIndex<T> {
     {
         let all = table.iter();
         let hashed = all.filter_map(|(at, record)| Some((hash(record)?, at)));
-        Self::of(
+        Self::from_hashes(
             hashed.collect(),
             |a, b| is_same(table.at(a), table.at(b)),
             |at| hash(table.at(at)).unwrap_or_default(),
@@ -144,7 +144,7 @@ impl<T> HashIndex<T> {
 
     /// Removes a record, which must be in the index.
     pub(crate) fn remove(&mut self, hash: u64, at: Ref<T>) {
-        let place = self.place_of(hash);
+        let place = self.shard_index(hash);
         let shard = self.shards.get_mut(place);
         let found = shard.and_then(|shard| shard.find_entry(hash, |other| *other == at).ok());
         let Some(found) = found else {

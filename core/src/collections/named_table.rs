@@ -33,13 +33,13 @@ pub(crate) trait NamedRecord: Clone {
     fn due(&self) -> Self::Due;
 }
 
-fn hash_of<T: NamedRecord>(hasher: NameHasher, record: &T) -> Option<u64> {
+fn name_hash<T: NamedRecord>(hasher: NameHasher, record: &T) -> Option<u64> {
     let (zone, name) = record.name()?;
     Some(T::hash(hasher, zone, name))
 }
 
 /// Compares the zones and names of two records of a kind that is listed.
-fn compare<T: NamedRecord>(a: (ZoneId, &T::Name), b: (ZoneId, &T::Name)) -> Ordering {
+fn compare_names<T: NamedRecord>(a: (ZoneId, &T::Name), b: (ZoneId, &T::Name)) -> Ordering {
     let by_name = || T::ORDER.map_or(Ordering::Equal, |order| order(a.1, b.1));
     a.0.cmp(&b.0).then_with(by_name)
 }
@@ -104,18 +104,18 @@ impl<T> DerefMut for NamedTable<T> {
 
 impl<T: NamedRecord> NamedTable<T> {
     /// The record with this name.
-    pub(crate) fn named(&self, zone: ZoneId, name: &T::Name) -> Option<Ref<T>> {
+    pub(crate) fn find(&self, zone: ZoneId, name: &T::Name) -> Option<Ref<T>> {
         let is_it = |at| self.table.at(at).name() == Some((zone, name));
         self.index.find(T::hash(self.hasher, zone, name), is_it)
     }
 
-    /// Like [`Self::named`], but returns the record itself.
+    /// Like [`Self::find`], but returns the record itself.
     pub(crate) fn get(&self, zone: ZoneId, name: &T::Name) -> Option<&T> {
-        self.named(zone, name).map(|at| self.table.at(at))
+        self.find(zone, name).map(|at| self.table.at(at))
     }
 
     /// The records of a zone from a name on, in [`NamedRecord::ORDER`].
-    pub(crate) fn listed<'a>(
+    pub(crate) fn iter_from<'a>(
         &'a self,
         zone: ZoneId,
         from: Bound<&T::Name>,
@@ -128,8 +128,8 @@ impl<T: NamedRecord> NamedTable<T> {
     fn seek(&self, zone: ZoneId, from: Bound<&T::Name>) -> IndexPosition {
         self.sorted.seek(|at| {
             self.table.at(at).name().is_some_and(|own| match from {
-                Bound::Included(name) => compare::<T>(own, (zone, name)).is_lt(),
-                Bound::Excluded(name) => compare::<T>(own, (zone, name)).is_le(),
+                Bound::Included(name) => compare_names::<T>(own, (zone, name)).is_lt(),
+                Bound::Excluded(name) => compare_names::<T>(own, (zone, name)).is_le(),
                 Bound::Unbounded => own.0 < zone,
             })
         })
@@ -142,20 +142,20 @@ impl<T: NamedRecord> NamedTable<T> {
     }
 
     /// The listed records in order, found without the ordered index.
-    fn sort(&self) -> Vec<Ref<T>> {
+    fn sorted_refs(&self) -> Vec<Ref<T>> {
         let all = self.table.iter().take_while(|_| T::ORDER.is_some());
         let all = all.filter_map(|(at, record)| Some((record.name()?, at)));
         let mut all: Vec<_> = all.collect();
-        all.sort_unstable_by(|a, b| compare::<T>(a.0, b.0));
+        all.sort_unstable_by(|a, b| compare_names::<T>(a.0, b.0));
         all.into_iter().map(|(_, at)| at).collect()
     }
 
     pub(crate) fn insert(&mut self, record: T) -> Ref<T> {
-        let name = hash_of(self.hasher, &record);
+        let name = name_hash(self.hasher, &record);
         let at = self.table.insert(record);
         if let Some(name) = name {
             let (table, hasher) = (&self.table, self.hasher);
-            let rehash = |at| hash_of(hasher, table.at(at)).unwrap_or_default();
+            let rehash = |at| name_hash(hasher, table.at(at)).unwrap_or_default();
             self.index.insert(name, at, rehash);
         }
         if let Some(position) = self.position_of(at) {
@@ -166,13 +166,13 @@ impl<T: NamedRecord> NamedTable<T> {
 
     pub(crate) fn remove(&mut self, at: Ref<T>) -> T {
         self.stop_timer(at);
-        self.forget_name(at);
+        self.unindex(at);
         self.table.remove(at)
     }
 
     /// Removes the record from the indexes. It stays, and must not have a name from then on.
-    pub(crate) fn forget_name(&mut self, at: Ref<T>) {
-        if let Some(name) = hash_of(self.hasher, self.table.at(at)) {
+    pub(crate) fn unindex(&mut self, at: Ref<T>) {
+        if let Some(name) = name_hash(self.hasher, self.table.at(at)) {
             self.index.remove(name, at);
         }
         if let Some(position) = self.position_of(at) {
@@ -190,7 +190,7 @@ impl<T: NamedRecord> NamedTable<T> {
 
     pub(crate) fn stop_timer(&mut self, at: Ref<T>) {
         let table = &self.table;
-        if self.timers.has(at)
+        if self.timers.contains(at)
             && let Some((zone, _)) = table.at(at).name()
         {
             self.timers.clear(zone, at, |at| table.at(at).due());
@@ -201,38 +201,38 @@ impl<T: NamedRecord> NamedTable<T> {
     #[must_use]
     pub(crate) fn rebuild_index(&mut self) -> bool {
         let (table, hasher) = (&self.table, self.hasher);
-        let name = |record: &T| hash_of(hasher, record);
-        let index = HashIndex::of_table(table, name, |a, b| a.name() == b.name());
+        let name = |record: &T| name_hash(hasher, record);
+        let index = HashIndex::from_table(table, name, |a, b| a.name() == b.name());
         let is_sound = index.is_some();
         self.index = index.unwrap_or_default();
-        self.sorted = SortedIndex::of(&self.sort());
+        self.sorted = SortedIndex::from_sorted(&self.sorted_refs());
         is_sound
     }
 
     /// Whether the ordered index has each listed record, in order.
     fn is_sorted(&self) -> bool {
         let all = || self.sorted.iter_from(IndexPosition::default());
-        let names = || all().filter_map(|at| self.table.peek(at)?.name());
+        let names = || all().filter_map(|at| self.table.try_at(at)?.name());
         let listed = self.iter().take_while(|_| T::ORDER.is_some());
         let listed = listed.filter_map(|(_, record)| record.name()).count();
-        names().is_sorted_by(|a, b| compare::<T>(*a, *b).is_lt())
+        names().is_sorted_by(|a, b| compare_names::<T>(*a, *b).is_lt())
             && names().count() == listed
             && all().count() == listed
     }
 
     /// Whether each record is found by its name, and the timers are in order. `is_timed` tells which
     /// records must have one.
-    pub(crate) fn is_sound(&self, is_timed: impl Fn(&T) -> bool) -> bool {
+    pub(crate) fn is_consistent(&self, is_timed: impl Fn(&T) -> bool) -> bool {
         let names = || {
             self.iter()
                 .filter_map(|(at, record)| Some((at, record.name()?)))
         };
         let timed = || self.iter().filter(|(_, record)| is_timed(record));
-        names().all(|(at, (zone, name))| self.named(zone, name) == Some(at))
+        names().all(|(at, (zone, name))| self.find(zone, name) == Some(at))
             && names().count() == self.index.len()
             && self.is_sorted()
-            && timed().all(|(at, _)| self.timers.has(at))
+            && timed().all(|(at, _)| self.timers.contains(at))
             && timed().count() == self.timers.len()
-            && self.timers.is_sound(|at| self.table.at(at).due())
+            && self.timers.is_consistent(|at| self.table.at(at).due())
     }
 }

@@ -19,7 +19,7 @@ impl<T> Copy for RingLinks<T> {}
 
 impl<T> RingLinks<T> {
     /// The link of a record that is in no ring.
-    pub(crate) const fn alone(at: Ref<T>) -> Self {
+    pub(crate) const fn unlinked(at: Ref<T>) -> Self {
         Self { prev: at, next: at }
     }
 }
@@ -58,7 +58,7 @@ pub(crate) fn unlink<T: Clone>(
         panic!("a record is in the ring that it leaves");
     };
     let RingLinks { prev, next } = *ring(table.at_mut(at));
-    *ring(table.at_mut(at)) = RingLinks::alone(at);
+    *ring(table.at_mut(at)) = RingLinks::unlinked(at);
     if next == at {
         assert!(first == at, "a ring of one begins at that one");
         return None;

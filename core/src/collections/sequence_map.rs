@@ -88,7 +88,7 @@ impl<V> SequenceMap<V> {
 
     /// Sets the value of a number. Returns whether it had none.
     pub fn insert(&mut self, number: u64, value: V) -> bool {
-        self.make_room_for(number);
+        self.spill_until_fits(number);
         let is_new = match self.offset_of(number) {
             None => self.older.insert(number, value).is_none(),
             Some(offset) => match self.ring.get_mut(offset) {
@@ -105,7 +105,7 @@ impl<V> SequenceMap<V> {
     }
 
     /// Moves values to the B-tree until the ring can reach `number`.
-    fn make_room_for(&mut self, number: u64) {
+    fn spill_until_fits(&mut self, number: u64) {
         let longest = (4 * self.len).clamp(SPARSE_MAX, RING_MAX);
         while self.offset_of(number) >= Some(longest)
             && let Some(value) = self.ring.front_mut().and_then(Option::take)

@@ -30,7 +30,7 @@ impl<T> Default for SortedIndex<T> {
 
 impl<T> SortedIndex<T> {
     /// The index of references that are in order already.
-    pub(crate) fn of(all: &[Ref<T>]) -> Self {
+    pub(crate) fn from_sorted(all: &[Ref<T>]) -> Self {
         let blocks = all.chunks(BLOCK).map(<[_]>::to_vec).collect();
         Self { blocks }
     }

@@ -4,7 +4,7 @@
 //! A new record takes the lowest free slot. So its slot depends only on which slots are in use, and
 //! equal logs give equal slots on every server.
 //!
-//! A sweep ([`Table::open`], then [`Table::sweep`] for each group) returns each record as it was
+//! A sweep ([`Table::begin_sweep`], then [`Table::sweep_next_group`] for each group) returns each record as it was
 //! when the sweep started. If a record changes before the sweep reaches it, its old copy is first
 //! saved in a side table (rule 37). Pages are never moved, so a growing table never delays the
 //! event loop.
@@ -129,7 +129,7 @@ impl<T: Clone> Table<T> {
     }
 
     /// Returns the record if it exists. For a `Ref` that may be outdated.
-    pub(crate) fn peek(&self, at: Ref<T>) -> Option<&T> {
+    pub(crate) fn try_at(&self, at: Ref<T>) -> Option<&T> {
         self.visits.add(1);
         let slot = at.slot();
         let page = self.pages.get(slot / GROUP)?;
@@ -138,7 +138,7 @@ impl<T: Clone> Table<T> {
 
     /// Returns the record.
     pub(crate) fn at(&self, at: Ref<T>) -> &T {
-        let Some(record) = self.peek(at) else {
+        let Some(record) = self.try_at(at) else {
             panic!("a record that another names is there");
         };
         record
@@ -146,7 +146,7 @@ impl<T: Clone> Table<T> {
 
     /// Returns the record for a change.
     pub(crate) fn at_mut(&mut self, at: Ref<T>) -> &mut T {
-        self.keep_old(at.slot());
+        self.save_for_sweep(at.slot());
         let Some(record) = self.slot_mut(at.slot()).and_then(Option::as_mut) else {
             panic!("a record that another names is there");
         };
@@ -154,35 +154,35 @@ impl<T: Clone> Table<T> {
     }
 
     /// The reference that the next record will get: the lowest free slot.
-    pub(crate) fn vacant(&self) -> Ref<T> {
-        Ref::new(self.free.lowest().unwrap_or(self.slots()))
+    pub(crate) fn next_free_ref(&self) -> Ref<T> {
+        Ref::new(self.free.lowest().unwrap_or(self.slot_count()))
     }
 
-    /// Adds a record at the slot that [`Self::vacant`] returns.
+    /// Adds a record at the slot that [`Self::next_free_ref`] returns.
     pub(crate) fn insert(&mut self, record: T) -> Ref<T> {
-        let at = self.vacant();
-        self.place(at, record);
+        let at = self.next_free_ref();
+        self.insert_at(at, record);
         at
     }
 
     /// Removes a record and returns it.
     pub(crate) fn remove(&mut self, at: Ref<T>) -> T {
-        self.keep_old(at.slot());
+        self.save_for_sweep(at.slot());
         let Some(record) = self.slot_mut(at.slot()).and_then(Option::take) else {
             panic!("a record is removed once");
         };
-        self.free.give(at.slot());
+        self.free.mark_free(at.slot());
         self.len -= 1;
         record
     }
 
     /// All records, ordered by slot.
     pub(crate) fn iter(&self) -> impl Iterator<Item = (Ref<T>, &T)> {
-        self.iter_in(0..self.slots())
+        self.iter_in(0..self.slot_count())
     }
 
     /// The number of slots, used or free.
-    pub(crate) const fn slots(&self) -> usize {
+    pub(crate) const fn slot_count(&self) -> usize {
         self.pages.len() * GROUP
     }
 
@@ -195,20 +195,20 @@ impl<T: Clone> Table<T> {
     }
 
     /// Adds a record at a free slot.
-    pub(crate) fn place(&mut self, at: Ref<T>, record: T) {
+    pub(crate) fn insert_at(&mut self, at: Ref<T>, record: T) {
         let slot = at.slot();
         while self.pages.len() <= slot / GROUP {
             self.free.grow(self.pages.len());
             let empty = core::iter::repeat_with(|| None);
             self.pages.push(empty.take(GROUP).collect());
         }
-        self.keep_old(slot);
+        self.save_for_sweep(slot);
         let Some(vacant) = self.slot_mut(slot) else {
             panic!("a free slot is within the pages");
         };
         assert!(vacant.is_none(), "a free slot is empty");
         *vacant = Some(record);
-        self.free.take(slot);
+        self.free.mark_used(slot);
         self.len += 1;
     }
 
@@ -219,7 +219,7 @@ impl<T: Clone> Table<T> {
     }
 
     /// Called before a slot changes. Saves its old content if a sweep still has to return it.
-    fn keep_old(&mut self, slot: usize) {
+    fn save_for_sweep(&mut self, slot: usize) {
         let Some(sweep) = &mut self.sweep else {
             return;
         };
@@ -235,12 +235,12 @@ impl<T: Clone> Table<T> {
 
 /// For snapshots.
 impl<T: Clone> Table<T> {
-    /// Starts a sweep: [`Self::sweep`] will return what is in the table now. Returns the number of
+    /// Starts a sweep: [`Self::sweep_next_group`] will return what is in the table now. Returns the number of
     /// groups.
-    pub(crate) fn open(&mut self) -> usize {
+    pub(crate) fn begin_sweep(&mut self) -> usize {
         assert!(self.sweep.is_none(), "one sweep at a time");
         let mut groups = (0..self.pages.len()).rev();
-        let last = groups.find(|group| self.free.used(*group) != 0);
+        let last = groups.find(|group| self.free.used_mask(*group) != 0);
         let end = last.map_or(0, |group| group + 1);
         self.sweep = Some(TableSweep {
             next: 0,
@@ -252,7 +252,7 @@ impl<T: Clone> Table<T> {
 
     /// Passes the records of the next group of 64 slots to `give`, as they were when the sweep
     /// started. Returns which of the slots were in use. `None` at the end; the sweep is then over.
-    pub(crate) fn sweep(&mut self, mut give: impl FnMut(&T)) -> Option<u64> {
+    pub(crate) fn sweep_next_group(&mut self, mut give: impl FnMut(&T)) -> Option<u64> {
         let sweep = self.sweep.as_mut()?;
         if sweep.next == sweep.end {
             assert!(sweep.old.is_empty(), "every old image was handed out");

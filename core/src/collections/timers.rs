@@ -11,7 +11,7 @@ use alloc::vec::Vec;
 /// With four children for each node, the heap is half as deep as with two, and siblings share a
 /// cache line.
 const CHILDREN: usize = 4;
-const NOWHERE: u32 = u32::MAX;
+const NO_INDEX: u32 = u32::MAX;
 
 /// The records that have a deadline.
 #[derive(Debug)]
@@ -49,7 +49,7 @@ impl<T> Timers<T> {
     }
 
     /// The first record of each zone, the earliest one first.
-    pub(crate) fn firsts(&self) -> &[(ZoneId, Ref<T>)] {
+    pub(crate) fn first_per_zone(&self) -> &[(ZoneId, Ref<T>)] {
         &self.firsts
     }
 
@@ -59,49 +59,49 @@ impl<T> Timers<T> {
     }
 
     /// Whether this record has a deadline.
-    pub(crate) fn has(&self, at: Ref<T>) -> bool {
-        self.index(at).is_some()
+    pub(crate) fn contains(&self, at: Ref<T>) -> bool {
+        self.heap_index(at).is_some()
     }
 
     /// Adds or moves a record after its deadline was set. `key` returns its sort key.
     pub(crate) fn set<K: Ord>(&mut self, zone: ZoneId, at: Ref<T>, key: impl Fn(Ref<T>) -> K) {
-        let before = self.index(at);
+        let before = self.heap_index(at);
         let mut heap = self.heap(zone);
         let index = before.unwrap_or_else(|| {
             heap.records.push(at);
             heap.records.len() - 1
         });
-        let index = heap.rise(index, at, &key);
-        heap.sink(index, at, &key);
+        let index = heap.sift_up(index, at, &key);
+        heap.sift_down(index, at, &key);
         if index == 0 {
-            self.sort_first(zone, &key);
+            self.reorder_zone(zone, &key);
         }
     }
 
     /// Removes a record, if it is in the heap. Must be called before the record is removed from its
     /// table.
     pub(crate) fn clear<K: Ord>(&mut self, zone: ZoneId, at: Ref<T>, key: impl Fn(Ref<T>) -> K) {
-        let Some(index) = self.index(at) else {
+        let Some(index) = self.heap_index(at) else {
             return;
         };
         let mut heap = self.heap(zone);
-        heap.note(at, NOWHERE);
+        heap.record_index(at, NO_INDEX);
         if let Some(last) = heap.records.pop().filter(|last| *last != at) {
-            let index = heap.rise(index, last, &key);
-            heap.sink(index, last, &key);
+            let index = heap.sift_up(index, last, &key);
+            heap.sift_down(index, last, &key);
         }
         if index == 0 {
-            self.sort_first(zone, &key);
+            self.reorder_zone(zone, &key);
         }
     }
 
     /// Checks the order of the heaps and of their first records, and the stored positions.
-    pub(crate) fn is_sound<K: Ord>(&self, key: impl Fn(Ref<T>) -> K) -> bool {
+    pub(crate) fn is_consistent<K: Ord>(&self, key: impl Fn(Ref<T>) -> K) -> bool {
         let is_heap = |heap: &Vec<Ref<T>>| {
             heap.iter().enumerate().all(|(index, at)| {
                 let parent = index.checked_sub(1).and_then(|p| heap.get(p / CHILDREN));
                 let is_in_order = parent.is_none_or(|parent| key(*parent) <= key(*at));
-                self.index(*at) == Some(index) && is_in_order
+                self.heap_index(*at) == Some(index) && is_in_order
             })
         };
         let heaps = self.heaps.iter();
@@ -111,9 +111,9 @@ impl<T> Timers<T> {
         self.heaps.values().all(is_heap) && firsts == self.firsts
     }
 
-    fn index(&self, at: Ref<T>) -> Option<usize> {
+    fn heap_index(&self, at: Ref<T>) -> Option<usize> {
         let index = *self.indexes.get(at.slot())?;
-        if index == NOWHERE {
+        if index == NO_INDEX {
             None
         } else {
             usize::try_from(index).ok()
@@ -128,7 +128,7 @@ impl<T> Timers<T> {
     }
 
     /// Moves a zone to its position, after its first record has changed.
-    fn sort_first<K: Ord>(&mut self, zone: ZoneId, key: &impl Fn(Ref<T>) -> K) {
+    fn reorder_zone<K: Ord>(&mut self, zone: ZoneId, key: &impl Fn(Ref<T>) -> K) {
         if let Some(old) = self.firsts.iter().position(|(of, _)| *of == zone) {
             self.firsts.remove(old);
         }
@@ -141,37 +141,37 @@ impl<T> Timers<T> {
 }
 
 impl<T> ZoneHeap<'_, T> {
-    fn note(&mut self, at: Ref<T>, index: u32) {
+    fn record_index(&mut self, at: Ref<T>, index: u32) {
         if self.indexes.len() <= at.slot() {
-            self.indexes.resize(at.slot() + 1, NOWHERE);
+            self.indexes.resize(at.slot() + 1, NO_INDEX);
         }
         if let Some(noted) = self.indexes.get_mut(at.slot()) {
             *noted = index;
         }
     }
 
-    fn put(&mut self, index: usize, at: Ref<T>) {
+    fn set(&mut self, index: usize, at: Ref<T>) {
         if let Some(stands) = self.records.get_mut(index) {
             *stands = at;
         }
-        self.note(at, u32::try_from(index).unwrap_or(NOWHERE));
+        self.record_index(at, u32::try_from(index).unwrap_or(NO_INDEX));
     }
 
-    fn rise<K: Ord>(&mut self, from: usize, at: Ref<T>, key: &impl Fn(Ref<T>) -> K) -> usize {
+    fn sift_up<K: Ord>(&mut self, from: usize, at: Ref<T>, key: &impl Fn(Ref<T>) -> K) -> usize {
         let mut index = from;
         let mine = key(at);
         while let Some(above) = index.checked_sub(1).map(|index| index / CHILDREN)
             && let Some(parent) = self.records.get(above).copied()
             && mine < key(parent)
         {
-            self.put(index, parent);
+            self.set(index, parent);
             index = above;
         }
-        self.put(index, at);
+        self.set(index, at);
         index
     }
 
-    fn sink<K: Ord>(&mut self, from: usize, at: Ref<T>, key: &impl Fn(Ref<T>) -> K) {
+    fn sift_down<K: Ord>(&mut self, from: usize, at: Ref<T>, key: &impl Fn(Ref<T>) -> K) {
         let mut index = from;
         let mine = key(at);
         loop {
@@ -187,10 +187,10 @@ impl<T> ZoneHeap<'_, T> {
             if mine <= key(child) {
                 break;
             }
-            self.put(index, child);
+            self.set(index, child);
             index = below;
         }
-        self.put(index, at);
+        self.set(index, at);
     }
 }
 

@@ -54,13 +54,13 @@ impl SharedConfig {
             Some(UsedInvite {
                 secret_hash: *secret_hash,
                 node,
-                until: self.end_of_past_invite(secret_hash).unwrap_or_default(),
+                until: self.past_invite_expiry(secret_hash).unwrap_or_default(),
             })
         })
     }
 
     /// When the invitation with this secret expires, if the history has it.
-    pub fn end_of_past_invite(&self, secret_hash: &[u8; 32]) -> Option<ClusterTime> {
+    pub fn past_invite_expiry(&self, secret_hash: &[u8; 32]) -> Option<ClusterTime> {
         self.history().rev().find_map(|past| {
             let Change::Invite {
                 secret_hash: made,
@@ -75,7 +75,7 @@ impl SharedConfig {
     }
 
     /// Applies [`AdmissionRules::Strict`] to this configuration, which `change` made from `before`.
-    pub(super) fn admit_strictly(
+    pub(super) fn apply_strict_admission(
         &mut self,
         before: &Self,
         change: &Change,

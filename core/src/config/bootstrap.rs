@@ -64,7 +64,7 @@ impl From<Founders> for Vec<(NodeId, Incarnation)> {
 
 impl Founders {
     /// The data directory of a founder.
-    pub fn of(&self, node: NodeId) -> Option<Incarnation> {
+    pub fn incarnation_of(&self, node: NodeId) -> Option<Incarnation> {
         self.0.get(&node).copied()
     }
 
@@ -259,7 +259,7 @@ pub enum BootstrapObstacle {
 pub enum BootstrapStep {
     /// Ask again, because these members are not ready.
     Wait(Vec<(NodeId, BootstrapObstacle)>),
-    /// Make this record durable, and then call [`Bootstrap::kept`].
+    /// Make this record durable, and then call [`Bootstrap::on_record_durable`].
     Keep(BootstrapRecord),
     /// Format the data directory with these founders.
     Found(Founders),
@@ -298,7 +298,7 @@ impl Bootstrap {
         kept: Option<BootstrapRecord>,
         drawn: Incarnation,
     ) -> Result<Self, MemberListMismatch> {
-        let list = config.shared().mark().hash;
+        let list = config.shared().version().hash;
         let (incarnation, agreed) = match kept {
             Some(kept) if kept.agreed.is_some() && kept.list != list => {
                 return Err(MemberListMismatch);
@@ -330,7 +330,7 @@ impl Bootstrap {
     }
 
     /// The message for the server `to`.
-    pub fn message(&self, to: NodeId) -> BootstrapMessage {
+    pub fn message_for(&self, to: NodeId) -> BootstrapMessage {
         let agreed = self.record.agreed.clone();
         BootstrapMessage {
             version: VERSION,
@@ -344,7 +344,7 @@ impl Bootstrap {
     }
 
     /// Notes a question or an answer of a member.
-    pub fn hear(&mut self, message: &BootstrapMessage) {
+    pub fn on_message(&mut self, message: &BootstrapMessage) {
         let has_agreed = matches!(message.stage, BootstrapStage::Agreed(_));
         if has_agreed && self.config.peers().any(|peer| peer == message.node) {
             self.agreed.insert(message.node, message.clone());
@@ -353,19 +353,19 @@ impl Bootstrap {
 
     /// Decides what follows from the answers of one round. `answers` may only have answers to
     /// questions of this round, so that an absent member does not count as present.
-    pub fn judge(&self, answers: &BTreeMap<NodeId, BootstrapMessage>) -> BootstrapStep {
+    pub fn decide_next_step(&self, answers: &BTreeMap<NodeId, BootstrapMessage>) -> BootstrapStep {
         let mut obstacles = Vec::new();
         let mut messages = Vec::new();
         for peer in self.config.peers() {
             let agreed = self.agreed.get(&peer);
             let before = agreed.filter(|_| self.record.agreed.is_some());
-            match self.check(peer, answers.get(&peer).or(before)) {
+            match self.check_peer_message(peer, answers.get(&peer).or(before)) {
                 Ok(message) => messages.push(message),
                 Err(obstacle) => obstacles.push((peer, obstacle)),
             }
         }
         let Some(founders) = &self.record.agreed else {
-            return self.agree(&messages, obstacles);
+            return self.agree_on_founders(&messages, obstacles);
         };
         // A founded member knew that all had agreed.
         let is_founded =
@@ -377,7 +377,7 @@ impl Bootstrap {
     }
 
     /// Checks that a member's message agrees with this server.
-    fn check<'w>(
+    fn check_peer_message<'w>(
         &self,
         peer: NodeId,
         message: Option<&'w BootstrapMessage>,
@@ -414,7 +414,10 @@ impl Bootstrap {
                 BootstrapStage::Alone | BootstrapStage::Agreed(_) => Ok(message),
             };
         };
-        let (expected, found) = (founders.of(peer).unwrap_or_default(), message.incarnation);
+        let (expected, found) = (
+            founders.incarnation_of(peer).unwrap_or_default(),
+            message.incarnation,
+        );
         if expected != found {
             return Err(BootstrapObstacle::Incarnation { expected, found });
         }
@@ -428,7 +431,7 @@ impl Bootstrap {
     }
 
     /// Agrees to all members, if all are present and none has agreed to others.
-    fn agree(
+    fn agree_on_founders(
         &self,
         messages: &[&BootstrapMessage],
         mut obstacles: Vec<(NodeId, BootstrapObstacle)>,
@@ -441,7 +444,7 @@ impl Bootstrap {
         founders.0.extend(others.chain([own]));
         let disagrees = |message: &&&BootstrapMessage| match &message.stage {
             BootstrapStage::Agreed(others) => {
-                let knows = |(node, incarnation)| others.of(node) == Some(incarnation);
+                let knows = |(node, incarnation)| others.incarnation_of(node) == Some(incarnation);
                 !knows(own) || (obstacles.is_empty() && *others != founders)
             }
             BootstrapStage::Alone | BootstrapStage::Founded(_) => false,
@@ -464,7 +467,7 @@ impl Bootstrap {
     }
 
     /// Notes that the record is durable.
-    pub fn kept(&mut self, record: BootstrapRecord) {
+    pub fn on_record_durable(&mut self, record: BootstrapRecord) {
         assert!(
             self.record.agreed.is_none() && record.incarnation == self.record.incarnation,
             "a data directory agrees once"

@@ -274,11 +274,11 @@ impl SharedConfig {
         expect: ChangeId,
         change: &Change,
     ) -> Result<Self, Refused> {
-        self.apply_by(AdmissionRules::Strict, (at, stamp), by, expect, change)
+        self.apply_with_rules(AdmissionRules::Strict, (at, stamp), by, expect, change)
     }
 
     /// Like [`Self::apply`], by the rules of a certain level.
-    pub(crate) fn apply_by(
+    pub(crate) fn apply_with_rules(
         &self,
         admission: AdmissionRules,
         (at, stamp): (Slot, ClusterTime),
@@ -286,25 +286,30 @@ impl SharedConfig {
         expect: ChangeId,
         change: &Change,
     ) -> Result<Self, Refused> {
-        let now = self.mark();
+        let now = self.version();
         let id = ChangeId::new(at.get());
         if expect != now.change || id <= now.change {
             return Err(Refused::Moved { now });
         }
         let mut next = self.clone();
-        next.put(stamp, change)?;
+        next.apply_change(stamp, change)?;
         if admission == AdmissionRules::Strict {
-            next.admit_strictly(self, change)?;
+            next.apply_strict_admission(self, change)?;
         }
-        if codec::body(&next).len() > CONFIG_BYTES_MAX - CONFIG_HISTORY_BYTES {
+        if codec::hashed_bytes(&next).len() > CONFIG_BYTES_MAX - CONFIG_HISTORY_BYTES {
             return Err(ChangeConflict::Full.into());
         }
-        Ok(next.noted(now, at, stamp, by, change.clone()))
+        Ok(next.with_change_recorded(now, at, stamp, by, change.clone()))
     }
 
     /// The version that exactly this change made, if it directly followed `expect`. An author that
     /// repeats a change gets the same answer again, as long as the history has the change.
-    pub fn made(&self, by: &str, expect: ChangeId, change: &Change) -> Option<ConfigVersion> {
+    pub fn version_made_by(
+        &self,
+        by: &str,
+        expect: ChangeId,
+        change: &Change,
+    ) -> Option<ConfigVersion> {
         // If the history is full, the version before its oldest change is unknown.
         let is_whole = self.history.len() < CONFIG_HISTORY_MAX;
         let mut before = is_whole.then_some(ChangeId::new(0));
@@ -318,10 +323,10 @@ impl SharedConfig {
     }
 
     /// The configuration after the stop-sign that was decided at slot `at`.
-    pub fn turn(&self, at: Slot, stamp: ClusterTime, next: &Membership) -> Self {
+    pub fn after_stop_sign(&self, at: Slot, stamp: ClusterTime, next: &Membership) -> Self {
         let mut shared = self.clone();
-        shared.put_epoch(next);
-        shared.noted(self.mark(), at, stamp, "", Change::Epoch(next.clone()))
+        shared.begin_epoch(next);
+        shared.with_change_recorded(self.version(), at, stamp, "", Change::Epoch(next.clone()))
     }
 
     /// The configuration of the new cluster `genesis`, which is restored from a backup with this one.
@@ -339,16 +344,22 @@ impl SharedConfig {
             policy: policy.clone(),
             ..genesis.clone()
         };
-        inherited.noted(genesis.mark(), at, stamp, "restore", Change::Policy(policy))
+        inherited.with_change_recorded(
+            genesis.version(),
+            at,
+            stamp,
+            "restore",
+            Change::Policy(policy),
+        )
     }
 
     /// The new epoch works, so the voters that left before it are no longer needed (rule 30).
-    pub fn forget_leaving(&mut self) {
+    pub fn clear_leaving_members(&mut self) {
         self.leaving.clear();
     }
 
     /// Records the change that made this configuration from the one of version `now`.
-    fn noted(
+    fn with_change_recorded(
         mut self,
         now: ConfigVersion,
         at: Slot,
@@ -382,12 +393,12 @@ impl SharedConfig {
         self
     }
 
-    fn put(&mut self, stamp: ClusterTime, change: &Change) -> Result<(), ChangeConflict> {
+    fn apply_change(&mut self, stamp: ClusterTime, change: &Change) -> Result<(), ChangeConflict> {
         change.check().map_err(|_| ChangeConflict::Malformed)?;
         self.invites.retain(|invite| invite.until > stamp);
         match change {
-            Change::Member(member) => self.put_member(member),
-            Change::Zone { name, quota } => self.put_zone(name, *quota),
+            Change::Member(member) => self.update_member(member),
+            Change::Zone { name, quota } => self.set_zone(name, *quota),
             Change::Policy(policy) => {
                 if usize::from(policy.members_min) > self.members.len() {
                     return Err(ChangeConflict::MembersMin);
@@ -395,16 +406,16 @@ impl SharedConfig {
                 self.policy = policy.clone();
                 Ok(())
             }
-            Change::Add(member) => self.put_new(member, PlannedRole::Become(member.role)),
-            Change::Role { node, role } => self.put_role(*node, *role),
-            Change::Remove { node } => self.put_leave(*node),
-            Change::Replace { old, new } => self.put_replace(*old, new),
+            Change::Add(member) => self.add_new_member(member, PlannedRole::Become(member.role)),
+            Change::Role { node, role } => self.plan_role(*node, *role),
+            Change::Remove { node } => self.plan_removal(*node),
+            Change::Replace { old, new } => self.plan_replacement(*old, new),
             Change::Invite {
                 secret_hash,
                 role,
                 approve,
                 ttl_ms,
-            } => self.put_invite(Invite {
+            } => self.add_invite(Invite {
                 secret_hash: *secret_hash,
                 role: *role,
                 approve: *approve,
@@ -414,14 +425,14 @@ impl SharedConfig {
             Change::Join {
                 secret_hash,
                 member,
-            } => self.put_join(secret_hash, member),
-            Change::Approve { node } => self.put_approval(*node),
+            } => self.join_by_invite(secret_hash, member),
+            Change::Approve { node } => self.approve_member(*node),
             Change::Epoch(_) => Err(ChangeConflict::Malformed),
-            Change::Drain { node, drains } => self.put_drain(*node, *drains),
-            Change::Access { name, access } => self.put_access(name, *access),
-            Change::Rate { name, rate } => self.put_rate(name, *rate),
+            Change::Drain { node, drains } => self.set_draining(*node, *drains),
+            Change::Access { name, access } => self.set_zone_access(name, *access),
+            Change::Rate { name, rate } => self.set_zone_rate(name, *rate),
             Change::Enforce(enforcement) => {
-                self.rights.enforce(*enforcement);
+                self.rights.set_enforcement(*enforcement);
                 Ok(())
             }
             Change::ApiKey {
@@ -433,26 +444,26 @@ impl SharedConfig {
             } => {
                 if let Some(right) = right.clone() {
                     let user = user.clone();
-                    self.put_rule(&Rule { user, right })?;
+                    self.add_rule(&Rule { user, right })?;
                 }
                 let lasts = (stamp, *ttl_ms);
                 self.rights.add_key((user, *hash), lasts, *is_only)
             }
-            Change::Allow(rule) => self.put_rule(rule),
-            Change::Disallow(rule) => self.rights.disallow(rule),
-            Change::RemoveUser(user) => self.rights.remove(user),
+            Change::Allow(rule) => self.add_rule(rule),
+            Change::Disallow(rule) => self.rights.remove_rule(rule),
+            Change::RemoveUser(user) => self.rights.remove_user(user),
         }
     }
 
-    fn put_rule(&mut self, rule: &Rule) -> Result<(), ChangeConflict> {
+    fn add_rule(&mut self, rule: &Rule) -> Result<(), ChangeConflict> {
         let zone = rule.right.zone;
         if zone.is_some_and(|zone| !self.zones.contains_key(&zone)) {
             return Err(ChangeConflict::NoSuchZone);
         }
-        self.rights.allow(rule)
+        self.rights.add_rule(rule)
     }
 
-    fn put_access(&mut self, name: &str, access: Access) -> Result<(), ChangeConflict> {
+    fn set_zone_access(&mut self, name: &str, access: Access) -> Result<(), ChangeConflict> {
         let zone = self.zone_named(name).ok_or(ChangeConflict::NoSuchZone)?;
         match access {
             Access::Open => self.closed.remove(&zone),
@@ -461,7 +472,11 @@ impl SharedConfig {
         Ok(())
     }
 
-    fn put_rate(&mut self, name: &str, rate: Option<NonZeroU32>) -> Result<(), ChangeConflict> {
+    fn set_zone_rate(
+        &mut self,
+        name: &str,
+        rate: Option<NonZeroU32>,
+    ) -> Result<(), ChangeConflict> {
         let zone = self.zone_named(name).ok_or(ChangeConflict::NoSuchZone)?;
         match rate {
             None => self.rates.remove(&zone),
@@ -470,7 +485,7 @@ impl SharedConfig {
         Ok(())
     }
 
-    fn put_drain(&mut self, node: NodeId, drains: bool) -> Result<(), ChangeConflict> {
+    fn set_draining(&mut self, node: NodeId, drains: bool) -> Result<(), ChangeConflict> {
         self.member(node).ok_or(ChangeConflict::NoSuchMember)?;
         if !drains {
             self.draining.remove(&node);
@@ -479,10 +494,10 @@ impl SharedConfig {
         self.draining.insert(node);
         let voters = self.members.iter().filter(|it| it.role == Role::Voter);
         self.check_leaders(voters.map(|member| member.node))?;
-        self.check_future()
+        self.check_planned_membership()
     }
 
-    fn put_invite(&mut self, invite: Invite) -> Result<(), ChangeConflict> {
+    fn add_invite(&mut self, invite: Invite) -> Result<(), ChangeConflict> {
         if self.invites.len() >= INVITES_MAX {
             return Err(ChangeConflict::Invites);
         }
@@ -490,14 +505,18 @@ impl SharedConfig {
         Ok(())
     }
 
-    fn put_join(&mut self, secret_hash: &[u8; 32], member: &Member) -> Result<(), ChangeConflict> {
+    fn join_by_invite(
+        &mut self,
+        secret_hash: &[u8; 32],
+        member: &Member,
+    ) -> Result<(), ChangeConflict> {
         let invite = self.take_invite(secret_hash)?;
         let next = if invite.approve {
             PlannedRole::Ask(invite.role)
         } else {
             PlannedRole::Become(invite.role)
         };
-        self.put_new(member, next)
+        self.add_new_member(member, next)
     }
 
     fn take_invite(&mut self, secret_hash: &[u8; 32]) -> Result<Invite, ChangeConflict> {
@@ -507,7 +526,7 @@ impl SharedConfig {
         Ok(self.invites.remove(at))
     }
 
-    fn put_member(&mut self, member: &Member) -> Result<(), ChangeConflict> {
+    fn update_member(&mut self, member: &Member) -> Result<(), ChangeConflict> {
         let known = self.member_mut(member.node)?;
         *known = Member {
             role: known.role,
@@ -517,7 +536,7 @@ impl SharedConfig {
         Ok(())
     }
 
-    fn put_zone(&mut self, name: &str, quota: Quota) -> Result<(), ChangeConflict> {
+    fn set_zone(&mut self, name: &str, quota: Quota) -> Result<(), ChangeConflict> {
         let zone = Zone {
             name: name.into(),
             quota,

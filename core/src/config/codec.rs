@@ -18,7 +18,7 @@
 //! The fields have the order of their structs. `config/tests.rs` contains encoded examples.
 
 use super::rights::check_user;
-use super::shared::{check_location, check_members, check_texts, check_zone_name};
+use super::shared::{check_location, check_member_texts, check_members, check_zone_name};
 use super::{
     Access, AppliedChange, Change, ConfigError, Invite, Member, Policy, Right, Rights,
     SharedConfig, Zone,
@@ -84,17 +84,17 @@ struct HashedFields {
 type ConfigTuple<B, L, H> = (u8, ClusterId, u64, B, L, H);
 
 /// The bytes over which the hash of a configuration is computed.
-pub(super) fn body(shared: &SharedConfig) -> Vec<u8> {
-    let mut body = bytes_of(&hashed_fields(shared));
+pub(super) fn hashed_bytes(shared: &SharedConfig) -> Vec<u8> {
+    let mut body = serialize(&hashed_fields(shared));
     let has_rights = shared.rights != Rights::default();
-    if shared.holds_back() || has_rights {
-        body.extend(bytes_of(&(&shared.closed, &shared.rates)));
+    if shared.has_restricted_zone() || has_rights {
+        body.extend(serialize(&(&shared.closed, &shared.rates)));
     }
     if has_rights {
-        body.extend(bytes_of(&shared.rights));
+        body.extend(serialize(&shared.rights));
     }
     if !shared.used_invites.is_empty() {
-        body.extend(bytes_of(&shared.used_invites));
+        body.extend(serialize(&shared.used_invites));
     }
     body
 }
@@ -112,7 +112,7 @@ fn hashed_fields(shared: &SharedConfig) -> impl Serialize {
     )
 }
 
-pub(super) fn bytes_of(form: &impl Serialize) -> Vec<u8> {
+pub(super) fn serialize(form: &impl Serialize) -> Vec<u8> {
     let Ok(bytes) = postcard::to_allocvec(form) else {
         panic!("numbers, texts and lists always have a form in postcard, and memory for it");
     };
@@ -120,12 +120,14 @@ pub(super) fn bytes_of(form: &impl Serialize) -> Vec<u8> {
 }
 
 /// Decodes the beginning of `bytes`, and returns the rest.
-pub(super) fn take<'a, T: Deserialize<'a>>(bytes: &'a [u8]) -> Result<(T, &'a [u8]), FormError> {
+pub(super) fn decode_prefix<'a, T: Deserialize<'a>>(
+    bytes: &'a [u8],
+) -> Result<(T, &'a [u8]), FormError> {
     postcard::take_from_bytes(bytes).map_err(|_| FormError::Form)
 }
 
 /// Builds a map from entries that must be ordered by zone, each once.
-fn by_zone<T>(held_back: Vec<(ZoneId, T)>) -> Result<BTreeMap<ZoneId, T>, FormError> {
+fn collect_by_zone<T>(held_back: Vec<(ZoneId, T)>) -> Result<BTreeMap<ZoneId, T>, FormError> {
     if !held_back.is_sorted_by(|(one, _), (next, _)| one < next) {
         return Err(FormError::Impossible(
             "the zones with a state or rate are not sorted",
@@ -137,7 +139,7 @@ fn by_zone<T>(held_back: Vec<(ZoneId, T)>) -> Result<BTreeMap<ZoneId, T>, FormEr
 impl SharedConfig {
     /// Encodes the whole configuration with its history.
     pub fn encode(&self) -> Bytes {
-        let version = self.version();
+        let version = self.format_version();
         let whole: ConfigTuple<_, &[Member], &VecDeque<AppliedChange>> = (
             version,
             self.cluster,
@@ -146,15 +148,15 @@ impl SharedConfig {
             &self.leaving,
             &self.history,
         );
-        let mut bytes = bytes_of(&whole);
+        let mut bytes = serialize(&whole);
         if version >= VERSION_HELD_BACK {
-            bytes.extend(bytes_of(&(&self.closed, &self.rates)));
+            bytes.extend(serialize(&(&self.closed, &self.rates)));
         }
         if version >= VERSION_USERS {
-            bytes.extend(bytes_of(&self.rights));
+            bytes.extend(serialize(&self.rights));
         }
         if version == VERSION {
-            bytes.extend(bytes_of(&self.used_invites));
+            bytes.extend(serialize(&self.used_invites));
         }
         assert!(
             bytes.len() <= CONFIG_BYTES_MAX,
@@ -174,18 +176,18 @@ impl SharedConfig {
             return Err(FormError::Version { found });
         }
         type Owned = ConfigTuple<HashedFields, Vec<Member>, VecDeque<AppliedChange>>;
-        let ((_, cluster, genesis, body, leaving, history), rest) = take::<Owned>(bytes)?;
+        let ((_, cluster, genesis, body, leaving, history), rest) = decode_prefix::<Owned>(bytes)?;
         type HeldBack = (Vec<(ZoneId, Access)>, Vec<(ZoneId, NonZeroU32)>);
         let ((closed, rates), rest) = match found {
             VERSION_OPEN => (HeldBack::default(), rest),
-            _ => take(rest)?,
+            _ => decode_prefix(rest)?,
         };
         let (rights, rest) = match found {
-            VERSION_USERS.. => take(rest)?,
+            VERSION_USERS.. => decode_prefix(rest)?,
             _ => (Rights::default(), rest),
         };
         let (used_invites, rest) = match found {
-            VERSION => take(rest)?,
+            VERSION => decode_prefix(rest)?,
             _ => (Vec::new(), rest),
         };
         if !rest.is_empty() {
@@ -196,7 +198,7 @@ impl SharedConfig {
         if !closed.iter().all(is_closed) {
             return Err(FormError::Impossible("an open zone is listed as closed"));
         }
-        let (closed, rates) = (by_zone(closed)?, by_zone(rates)?);
+        let (closed, rates) = (collect_by_zone(closed)?, collect_by_zone(rates)?);
         if !body.draining.is_sorted_by(|one, next| one < next) {
             return Err(FormError::Impossible("the draining members are not sorted"));
         }
@@ -218,17 +220,17 @@ impl SharedConfig {
             genesis,
             history,
         };
-        if shared.version() != found {
+        if shared.format_version() != found {
             return Err(FormError::Impossible("it is of another version"));
         }
         check_members(&shared.members)?;
-        shared.check(zone_count).map_err(FormError::Impossible)?;
+        shared.validate(zone_count).map_err(FormError::Impossible)?;
         Ok(shared)
     }
 
     /// The lowest version that can express this configuration, so that older servers can read it as
     /// long as possible.
-    fn version(&self) -> u8 {
+    fn format_version(&self) -> u8 {
         if !self.used_invites.is_empty() {
             return VERSION;
         }
@@ -238,13 +240,13 @@ impl SharedConfig {
         }
         let holds_back =
             |change: &Change| matches!(change, Change::Access { .. } | Change::Rate { .. });
-        match self.holds_back() || made.any(holds_back) {
+        match self.has_restricted_zone() || made.any(holds_back) {
             true => VERSION_HELD_BACK,
             false => VERSION_OPEN,
         }
     }
 
-    fn check(&self, zone_count: usize) -> Result<(), &'static str> {
+    fn validate(&self, zone_count: usize) -> Result<(), &'static str> {
         if self.zones.len() != zone_count || zone_count > ZONES_MAX {
             return Err("a zone is listed twice, or there are too many");
         }
@@ -274,7 +276,7 @@ impl SharedConfig {
         if self.leaving.len() > MEMBERS_MAX {
             return Err("too many members are leaving");
         }
-        self.leaving.iter().try_for_each(check_texts)?;
+        self.leaving.iter().try_for_each(check_member_texts)?;
         self.membership()
             .check()
             .map_err(|_| "no member can lead")?;
@@ -287,7 +289,7 @@ impl SharedConfig {
                 return Err("the history is not sorted");
             }
             before = past.mark.change;
-            check_by(&past.by)?;
+            check_author(&past.by)?;
             let is_stop_sign = matches!(past.change, Change::Epoch(_));
             if !is_stop_sign {
                 past.change.check()?;
@@ -298,7 +300,7 @@ impl SharedConfig {
 }
 
 /// The name of a change's author has the same length limit as that of a holder.
-fn check_by(by: &str) -> Result<(), &'static str> {
+fn check_author(by: &str) -> Result<(), &'static str> {
     if by.len() > HOLDER_BYTES_MAX {
         return Err("the author's name is too long");
     }
@@ -315,7 +317,7 @@ impl Change {
             Self::Member(member)
             | Self::Add(member)
             | Self::Replace { new: member, .. }
-            | Self::Join { member, .. } => check_texts(member),
+            | Self::Join { member, .. } => check_member_texts(member),
             Self::Zone { name, .. } => check_zone_name(name),
             Self::Policy(policy) => check_location(&policy.leader_location),
             Self::Invite { ttl_ms, .. } if *ttl_ms > INVITE_MS_MAX => {
@@ -346,9 +348,9 @@ impl Change {
         }
     }
 
-    /// Like [`Self::check`], but also checks the name of the author.
+    /// Like [`Self::validate`], but also checks the name of the author.
     pub fn check_from(&self, by: &str) -> Result<(), &'static str> {
-        check_by(by)?;
+        check_author(by)?;
         self.check()
     }
 }

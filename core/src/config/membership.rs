@@ -6,7 +6,7 @@
 //! [`PlannedRole`]. So a new member first learns the log without a vote, and a member that leaves votes
 //! until the others can do without it.
 
-use super::codec::{bytes_of, take};
+use super::codec::{decode_prefix, serialize};
 use super::{ChangeConflict, FormError, Member, SharedConfig};
 use crate::base::ids::{Epoch, NodeId, Slot};
 use crate::base::limits::MEMBERS_MAX;
@@ -101,12 +101,12 @@ impl Membership {
 
     /// Encodes the membership for a stop-sign's command and for the superblock.
     pub fn encode(&self) -> Bytes {
-        bytes_of(self).into()
+        serialize(self).into()
     }
 
     /// Decodes the result of [`Self::encode`].
     pub fn parse(bytes: &[u8]) -> Result<Self, FormError> {
-        let (found, rest) = take::<Self>(bytes)?;
+        let (found, rest) = decode_prefix::<Self>(bytes)?;
         if !rest.is_empty() {
             return Err(FormError::Trailing { extra: rest.len() });
         }
@@ -146,7 +146,7 @@ impl Member {
         !matches!(self.next, Some(PlannedRole::Ask(_)))
     }
 
-    const fn votes(&self) -> bool {
+    const fn is_voter(&self) -> bool {
         !matches!(self.role, Role::Observer)
     }
 }
@@ -157,7 +157,7 @@ impl SharedConfig {
         Membership {
             epoch: self.epoch,
             base: self.since,
-            seats: self.seats(|member| member.votes().then_some(member.role)),
+            seats: self.seats(|member| member.is_voter().then_some(member.role)),
         }
     }
 
@@ -173,17 +173,17 @@ impl SharedConfig {
     }
 
     /// Whether no change of a member is planned.
-    pub fn is_settled(&self) -> bool {
+    pub fn has_no_planned_change(&self) -> bool {
         let waits = |member: &Member| member.next.is_some() && member.is_in();
         !self.members.iter().any(waits)
     }
 
     /// New members that wait for a vote. They first need the state that the others have.
-    pub fn joining(&self) -> impl Iterator<Item = NodeId> + '_ {
+    pub fn joining_members(&self) -> impl Iterator<Item = NodeId> + '_ {
         let wants_vote = |member: &&Member| {
             let wanted =
                 matches!(member.next, Some(PlannedRole::Become(role)) if role != Role::Observer);
-            wanted && !member.votes()
+            wanted && !member.is_voter()
         };
         self.members.iter().filter(wants_vote).map(|it| it.node)
     }
@@ -193,11 +193,13 @@ impl SharedConfig {
     /// would be drained. Then a member that is to leave waits for the new member that makes it
     /// dispensable.
     pub fn next_membership(&self, at: Slot, ready: impl Fn(NodeId) -> bool) -> Option<Membership> {
-        let arrives = |node| ready(node) && self.joining().any(|joining| joining == node);
+        let arrives = |node| ready(node) && self.joining_members().any(|joining| joining == node);
         let role = |member: &Member| match member.next {
-            Some(PlannedRole::Become(role)) if member.votes() || arrives(member.node) => Some(role),
+            Some(PlannedRole::Become(role)) if member.is_voter() || arrives(member.node) => {
+                Some(role)
+            }
             Some(PlannedRole::Leave) => None,
-            Some(PlannedRole::MakeRoomFor(node)) if arrives(node) || self.votes(node) => None,
+            Some(PlannedRole::MakeRoomFor(node)) if arrives(node) || self.is_voter(node) => None,
             Some(PlannedRole::Become(_) | PlannedRole::MakeRoomFor(_) | PlannedRole::Ask(_))
             | None => Some(member.role),
         };
@@ -207,12 +209,12 @@ impl SharedConfig {
         (next.seats != self.membership().seats).then_some(next)
     }
 
-    fn votes(&self, node: NodeId) -> bool {
-        self.member(node).is_some_and(Member::votes)
+    fn is_voter(&self, node: NodeId) -> bool {
+        self.member(node).is_some_and(Member::is_voter)
     }
 
     /// Checks that the members can form a cluster after all planned changes.
-    pub(super) fn check_future(&self) -> Result<(), ChangeConflict> {
+    pub(super) fn check_planned_membership(&self) -> Result<(), ChangeConflict> {
         let future = |member: &Member| match member.next {
             None => Some(member.role),
             Some(PlannedRole::Become(role)) => Some(role),
@@ -236,7 +238,7 @@ impl SharedConfig {
         let mut full = full.peekable();
         // Another check requires that there are full voters.
         let is_empty = full.peek().is_none();
-        if is_empty || full.any(|node| !self.drains(node)) {
+        if is_empty || full.any(|node| !self.is_draining(node)) {
             Ok(())
         } else {
             Err(ChangeConflict::Leaders)
@@ -245,7 +247,7 @@ impl SharedConfig {
 
     /// Adds a server that asked to become a member, or that an operator added. It first learns the
     /// log without a vote.
-    pub(super) fn put_new(
+    pub(super) fn add_new_member(
         &mut self,
         member: &Member,
         next: PlannedRole,
@@ -263,36 +265,40 @@ impl SharedConfig {
             next: (!is_settled).then_some(next),
             ..member.clone()
         });
-        self.check_future()
+        self.check_planned_membership()
     }
 
     /// Plans another role for a member. If the member has this role already, this cancels a planned
     /// change.
-    pub(super) fn put_role(&mut self, node: NodeId, role: Role) -> Result<(), ChangeConflict> {
+    pub(super) fn plan_role(&mut self, node: NodeId, role: Role) -> Result<(), ChangeConflict> {
         let member = self.member_mut(node)?;
         member.next = (member.role != role).then_some(PlannedRole::Become(role));
         self.keep_members_without_replacement();
-        self.check_future()
+        self.check_planned_membership()
     }
 
     /// Plans the removal of a member. A member without a vote is removed at once.
-    pub(super) fn put_leave(&mut self, node: NodeId) -> Result<(), ChangeConflict> {
+    pub(super) fn plan_removal(&mut self, node: NodeId) -> Result<(), ChangeConflict> {
         let member = self.member_mut(node)?;
-        if member.votes() {
+        if member.is_voter() {
             member.next = Some(PlannedRole::Leave);
         } else {
-            self.let_go(|member| member.node == node);
+            self.remove_members(|member| member.node == node);
         }
-        self.check_future()
+        self.check_planned_membership()
     }
 
     /// Plans to replace `old` by `new` with the same role.
-    pub(super) fn put_replace(&mut self, old: NodeId, new: &Member) -> Result<(), ChangeConflict> {
+    pub(super) fn plan_replacement(
+        &mut self,
+        old: NodeId,
+        new: &Member,
+    ) -> Result<(), ChangeConflict> {
         let leaver = self.member_mut(old)?;
-        if leaver.votes() {
+        if leaver.is_voter() {
             let role = leaver.role;
             leaver.next = Some(PlannedRole::MakeRoomFor(new.node));
-            return self.put_new(new, PlannedRole::Become(role));
+            return self.add_new_member(new, PlannedRole::Become(role));
         }
         // The old member was to vote, but never came. A member that was to leave for it now leaves
         // for the new one.
@@ -306,25 +312,25 @@ impl SharedConfig {
                 member.next = Some(PlannedRole::MakeRoomFor(new.node));
             }
         }
-        self.put_new(new, PlannedRole::Become(role))
+        self.add_new_member(new, PlannedRole::Become(role))
     }
 
     /// Lets in a server that has asked to become a member.
-    pub(super) fn put_approval(&mut self, node: NodeId) -> Result<(), ChangeConflict> {
+    pub(super) fn approve_member(&mut self, node: NodeId) -> Result<(), ChangeConflict> {
         let member = self.member_mut(node)?;
         let Some(PlannedRole::Ask(role)) = member.next else {
             return Err(ChangeConflict::NotAsked);
         };
         member.next = (role != Role::Observer).then_some(PlannedRole::Become(role));
-        self.check_future()
+        self.check_planned_membership()
     }
 
     /// Ends the epoch, and begins the next one with the voters of `next`.
-    pub(super) fn put_epoch(&mut self, next: &Membership) {
+    pub(super) fn begin_epoch(&mut self, next: &Membership) {
         assert!(next.epoch > self.epoch, "epochs go forward");
         self.epoch = next.epoch;
         self.since = next.base;
-        self.let_go(|member| {
+        self.remove_members(|member| {
             let wants = matches!(
                 member.next,
                 Some(PlannedRole::Leave | PlannedRole::MakeRoomFor(_))
@@ -344,19 +350,20 @@ impl SharedConfig {
     }
 
     /// Removes members. Former voters stay reachable until the next epoch works (rule 30).
-    fn let_go(&mut self, goes: impl Fn(&Member) -> bool) {
+    fn remove_members(&mut self, goes: impl Fn(&Member) -> bool) {
         let members = core::mem::take(&mut self.members).into_iter();
         let (gone, stay): (Vec<Member>, Vec<Member>) = members.partition(|member| goes(member));
         self.members = stay;
         self.keep_members_without_replacement();
-        self.leaving.extend(gone.into_iter().filter(Member::votes));
+        self.leaving
+            .extend(gone.into_iter().filter(Member::is_voter));
     }
 
     /// Keeps a member that was to leave for a new one, if the new one will never vote.
     fn keep_members_without_replacement(&mut self) {
         let counts = |member: &&Member| match member.next {
             Some(PlannedRole::Become(role) | PlannedRole::Ask(role)) => role != Role::Observer,
-            Some(PlannedRole::Leave | PlannedRole::MakeRoomFor(_)) | None => member.votes(),
+            Some(PlannedRole::Leave | PlannedRole::MakeRoomFor(_)) | None => member.is_voter(),
         };
         let coming = self.members.iter().filter(counts).map(|it| it.node);
         let coming: Vec<NodeId> = coming.collect();

@@ -1,6 +1,6 @@
 //! Users, their API keys, and the rules that give them rights.
 //!
-//! A rule allows and never denies, so the order of the rules does not matter. [`Rights::reach`]
+//! A rule allows and never denies, so the order of the rules does not matter. [`Rights::permitted_locks`]
 //! alone decides about every request. There are no roles and no rules that deny: with them, no
 //! single rule would show what it allows.
 
@@ -9,7 +9,7 @@ use crate::base::ids::ZoneId;
 use crate::base::limits::{API_KEYS_MAX, LOCK_PATTERN_BYTES_MAX, PRINCIPAL_BYTES_MAX, RULES_MAX};
 use crate::base::name_pairs::{QUEUE_NAME, RawPair};
 use crate::base::time::ClusterTime;
-use crate::base::values::keyword;
+use crate::base::values::normalize_keyword;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -24,7 +24,7 @@ mod scope;
 
 pub use delegation::Identity;
 pub(crate) use delegation::service_of;
-pub(crate) use grant_hint::command;
+pub(crate) use grant_hint::grant_command_hint;
 pub use principal::{KeyHash, Principal, Unauthenticated, User};
 pub(crate) use quota::UserLimits;
 pub use quota::UserQuota;
@@ -73,7 +73,7 @@ impl Verb {
     /// The verb with this name.
     pub fn named(name: &str) -> Option<Self> {
         let mut all = Self::ALL.into_iter();
-        all.find(|verb| verb.name() == keyword(name))
+        all.find(|verb| verb.name() == normalize_keyword(name))
     }
 
     /// Whether a rule with this verb also allows `wanted`.
@@ -113,7 +113,7 @@ impl Enforcement {
     /// The mode with this name.
     pub fn named(name: &str) -> Option<Self> {
         let mut all = [Self::On, Self::Warn, Self::Off].into_iter();
-        all.find(|one| one.name() == keyword(name))
+        all.find(|one| one.name() == normalize_keyword(name))
     }
 }
 
@@ -132,24 +132,24 @@ pub enum Locks {
 }
 
 impl Locks {
-    pub(crate) fn has(&self, lock: &[u8]) -> bool {
+    pub(crate) fn contains(&self, lock: &[u8]) -> bool {
         match self {
             Self::All => true,
             Self::Under(beginning) => lock.starts_with(beginning),
             Self::One(one) => lock == one,
             Self::With(pairs) => {
                 let queue = QUEUE_NAME.as_bytes();
-                RawPair::all(pairs).all(|pair| pair.is_in(lock))
-                    && (self.names(queue) || RawPair::named(lock, queue).is_none())
+                RawPair::parse_all(pairs).all(|pair| pair.is_in(lock))
+                    && (self.has_pair_named(queue) || RawPair::find(lock, queue).is_none())
             }
         }
     }
 
     /// Whether the pattern has a pair with this name.
-    fn names(&self, name: &[u8]) -> bool {
+    fn has_pair_named(&self, name: &[u8]) -> bool {
         match self {
             Self::All | Self::Under(_) => false,
-            Self::One(pairs) | Self::With(pairs) => RawPair::named(pairs, name).is_some(),
+            Self::One(pairs) | Self::With(pairs) => RawPair::find(pairs, name).is_some(),
         }
     }
 
@@ -188,7 +188,7 @@ impl Right {
     };
 
     /// Whether the rights are equal, except for their limits.
-    fn is_like(&self, other: &Self) -> bool {
+    fn eq_ignoring_limits(&self, other: &Self) -> bool {
         (self.verb, &self.locks, self.zone) == (other.verb, &other.locks, other.zone)
     }
 
@@ -216,7 +216,7 @@ pub struct Rule {
 
 impl Rule {
     /// Whether the rule names this user, who acts for no other.
-    fn names(&self, user: &str) -> bool {
+    fn names_user(&self, user: &str) -> bool {
         if let Some(service) = self.service() {
             return user == service;
         }
@@ -231,8 +231,8 @@ impl Rule {
         }
     }
 
-    fn is_like(&self, other: &Self) -> bool {
-        self.user == other.user && self.right.is_like(&other.right)
+    fn eq_ignoring_limits(&self, other: &Self) -> bool {
+        self.user == other.user && self.right.eq_ignoring_limits(&other.right)
     }
 
     pub(super) fn check(&self) -> Result<(), &'static str> {
@@ -303,11 +303,13 @@ impl Rights {
     }
 
     /// The rule that gives the same right to the same user, whatever its limits are.
-    pub fn rule_like(&self, rule: &Rule) -> Option<&Rule> {
-        self.rules.iter().find(|known| known.is_like(rule))
+    pub fn find_equivalent_rule(&self, rule: &Rule) -> Option<&Rule> {
+        self.rules
+            .iter()
+            .find(|known| known.eq_ignoring_limits(rule))
     }
 
-    pub(super) const fn enforce(&mut self, enforcement: Enforcement) {
+    pub(super) const fn set_enforcement(&mut self, enforcement: Enforcement) {
         self.enforcement = enforcement;
     }
 
@@ -337,8 +339,12 @@ impl Rights {
     }
 
     /// Adds a rule. If there is one for the same right, it gets the new limits instead.
-    pub(super) fn allow(&mut self, rule: &Rule) -> Result<(), ChangeConflict> {
-        if let Some(known) = self.rules.iter_mut().find(|known| known.is_like(rule)) {
+    pub(super) fn add_rule(&mut self, rule: &Rule) -> Result<(), ChangeConflict> {
+        if let Some(known) = self
+            .rules
+            .iter_mut()
+            .find(|known| known.eq_ignoring_limits(rule))
+        {
             known.right.quota = rule.right.quota;
             return Ok(());
         }
@@ -349,14 +355,17 @@ impl Rights {
         Ok(())
     }
 
-    pub(super) fn disallow(&mut self, rule: &Rule) -> Result<(), ChangeConflict> {
-        let found = self.rules.iter().position(|known| known.is_like(rule));
+    pub(super) fn remove_rule(&mut self, rule: &Rule) -> Result<(), ChangeConflict> {
+        let found = self
+            .rules
+            .iter()
+            .position(|known| known.eq_ignoring_limits(rule));
         self.rules.remove(found.ok_or(ChangeConflict::NoSuchRule)?);
         Ok(())
     }
 
     /// Removes a user's API keys, and the rules for exactly this name, with or without `+*`.
-    pub(super) fn remove(&mut self, user: &str) -> Result<(), ChangeConflict> {
+    pub(super) fn remove_user(&mut self, user: &str) -> Result<(), ChangeConflict> {
         let before = self.rules.len() + self.keys.len();
         self.rules
             .retain(|rule| rule.user != user && rule.service() != Some(user));

@@ -4,13 +4,13 @@ use super::admission::UsedInvite;
 use super::change::{AppliedChange, Invite};
 use super::rights::Rights;
 use super::{ConfigError, ConfigVersion, Member, Role, codec};
-use crate::base::hash::{hash64, hash64_after};
+use crate::base::hash::{hash64, hash64_seeded};
 use crate::base::ids::{ChangeId, ClusterId, Epoch, NodeId, Slot, ZoneId};
 use crate::base::limits::{
     ADDRESS_BYTES_MAX, CONFIG_HISTORY_MAX, LOCATION_BYTES_MAX, MEMBERS_MAX, ZONE_NAME_BYTES_MAX,
 };
 use crate::base::time::ClusterTime;
-use crate::base::values::keyword;
+use crate::base::values::normalize_keyword;
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -66,7 +66,7 @@ impl Access {
     /// The mode with this name.
     pub fn named(name: &str) -> Option<Self> {
         let mut all = [Self::Open, Self::Draining, Self::Frozen].into_iter();
-        all.find(|access| access.name() == keyword(name))
+        all.find(|access| access.name() == normalize_keyword(name))
     }
 }
 
@@ -183,12 +183,12 @@ impl SharedConfig {
     }
 
     /// The highest number that a member ever had. New members get higher ones.
-    pub const fn node_last(&self) -> NodeId {
+    pub const fn highest_node_id(&self) -> NodeId {
         self.node_last
     }
 
     /// Voters of the previous epoch that have left, and may not know it yet.
-    pub fn leaving(&self) -> &[Member] {
+    pub fn leaving_members(&self) -> &[Member] {
         &self.leaving
     }
 
@@ -199,7 +199,7 @@ impl SharedConfig {
 
     /// Whether a member is drained: it shall neither take clients nor lead, because its operator
     /// wants to take it down.
-    pub fn drains(&self, node: NodeId) -> bool {
+    pub fn is_draining(&self, node: NodeId) -> bool {
         self.draining.contains(&node)
     }
 
@@ -228,7 +228,7 @@ impl SharedConfig {
     /// How many claims and sessions a zone may begin per second at each server. None if there is no
     /// limit. Each server counts before it proposes: a limit for the whole cluster would have to be
     /// counted in the log, which it is meant to protect.
-    pub fn rate(&self, zone: ZoneId) -> Option<NonZeroU32> {
+    pub fn zone_rate_limit(&self, zone: ZoneId) -> Option<NonZeroU32> {
         self.rates.get(&zone).copied()
     }
 
@@ -238,7 +238,7 @@ impl SharedConfig {
     }
 
     /// Whether any zone is restricted in what it may begin.
-    pub(super) fn holds_back(&self) -> bool {
+    pub(super) fn has_restricted_zone(&self) -> bool {
         !(self.closed.is_empty() && self.rates.is_empty())
     }
 
@@ -253,13 +253,13 @@ impl SharedConfig {
     }
 
     /// The version of this configuration.
-    pub fn mark(&self) -> ConfigVersion {
+    pub fn version(&self) -> ConfigVersion {
         let last = self.history.back().map(|past| past.mark);
-        last.unwrap_or(self.beginning())
+        last.unwrap_or(self.genesis_version())
     }
 
     /// The version of the cluster's first configuration.
-    pub const fn beginning(&self) -> ConfigVersion {
+    pub const fn genesis_version(&self) -> ConfigVersion {
         ConfigVersion {
             change: ChangeId::new(0),
             hash: self.genesis,
@@ -268,7 +268,7 @@ impl SharedConfig {
 
     /// How the configuration of version `other` relates to this one.
     pub fn relation_of(&self, other: ConfigVersion) -> ConfigRelation {
-        let mark = self.mark();
+        let mark = self.version();
         if other == mark {
             return ConfigRelation::Same;
         }
@@ -302,10 +302,10 @@ impl SharedConfig {
     /// that make the same change do so at different times. Their hashes must differ even if the
     /// content is the same, so the time is included.
     pub(super) fn hash_after(&self, before: ConfigVersion, stamp: ClusterTime, by: &str) -> u64 {
-        let seed = hash64_after(before.hash, &before.change.get().to_le_bytes());
-        let seed = hash64_after(seed, &stamp.as_nanos().to_le_bytes());
-        let seed = hash64_after(seed, by.as_bytes());
-        hash64_after(seed, &codec::body(self))
+        let seed = hash64_seeded(before.hash, &before.change.get().to_le_bytes());
+        let seed = hash64_seeded(seed, &stamp.as_nanos().to_le_bytes());
+        let seed = hash64_seeded(seed, by.as_bytes());
+        hash64_seeded(seed, &codec::hashed_bytes(self))
     }
 }
 
@@ -328,12 +328,12 @@ pub(super) fn check_members(members: &[Member]) -> Result<(), ConfigError> {
         if node.get() == 0 {
             return Err(ConfigError::Zero);
         }
-        check_texts(member).map_err(|what| ConfigError::Text { node, what })?;
+        check_member_texts(member).map_err(|what| ConfigError::Text { node, what })?;
     }
     Ok(())
 }
 
-pub(super) fn check_texts(member: &Member) -> Result<(), &'static str> {
+pub(super) fn check_member_texts(member: &Member) -> Result<(), &'static str> {
     let addresses = [&member.peer, &member.client, &member.http];
     if addresses.iter().any(|text| text.len() > ADDRESS_BYTES_MAX) {
         return Err("an address is too long");

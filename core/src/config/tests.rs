@@ -75,7 +75,7 @@ fn zone(name: &str) -> Change {
 
 /// A change whose author has read `shared`.
 fn changed(shared: &SharedConfig, at: u64, change: &Change) -> Result<SharedConfig, Refused> {
-    let expect = shared.mark().change;
+    let expect = shared.version().change;
     shared.apply(
         Slot::new(at),
         ClusterTime::from_nanos(at),
@@ -95,27 +95,30 @@ fn chain(shared: &SharedConfig, first: u64, count: usize) -> SharedConfig {
 #[test]
 fn equal_lists_begin_equal_configurations() {
     let other = SharedConfig::genesis(ClusterId([7; 16]), vec![member(3), member(2), member(1)]);
-    assert_eq!(other.as_ref().map(SharedConfig::mark), Ok(genesis().mark()));
-    assert_eq!(genesis().mark().change, ChangeId::new(0));
+    assert_eq!(
+        other.as_ref().map(SharedConfig::version),
+        Ok(genesis().version())
+    );
+    assert_eq!(genesis().version().change, ChangeId::new(0));
     let elsewhere = Member {
         http: "127.0.0.1:7600".into(),
         ..member(1)
     };
     let other = SharedConfig::genesis(ClusterId([7; 16]), vec![elsewhere, member(2), member(3)]);
     assert_eq!(
-        genesis().relation_of(other.unwrap().mark()),
+        genesis().relation_of(other.unwrap().version()),
         ConfigRelation::Forked
     );
     let other = SharedConfig::genesis(ClusterId([8; 16]), vec![member(1), member(2), member(3)]);
-    assert_ne!(other.unwrap().mark(), genesis().mark());
+    assert_ne!(other.unwrap().version(), genesis().version());
 }
 
 #[test]
 fn a_change_is_a_compare_and_set() {
     let first = changed(&genesis(), 5, &zone("prod")).unwrap();
-    assert_eq!(first.mark().change, ChangeId::new(5));
-    assert_ne!(first.mark().hash, genesis().mark().hash);
-    let now = first.mark();
+    assert_eq!(first.version().change, ChangeId::new(5));
+    assert_ne!(first.version().hash, genesis().version().hash);
+    let now = first.version();
     let late = first.apply(
         Slot::new(6),
         ClusterTime::ZERO,
@@ -134,10 +137,10 @@ fn a_change_is_a_compare_and_set() {
 fn the_same_change_at_another_slot_is_another_state() {
     let one = changed(&genesis(), 5, &policy(1)).unwrap();
     let other = changed(&genesis(), 6, &policy(1)).unwrap();
-    assert_ne!(one.mark().hash, other.mark().hash);
+    assert_ne!(one.version().hash, other.version().hash);
     // Taking a change back does not restore the first version.
     let back = changed(&one, 7, &Change::Policy(Policy::default())).unwrap();
-    assert_ne!(back.mark().hash, genesis().mark().hash);
+    assert_ne!(back.version().hash, genesis().version().hash);
 }
 
 #[test]
@@ -215,14 +218,14 @@ fn there_are_only_so_many_zones() {
 fn a_server_behind_is_no_fork() {
     let old = chain(&genesis(), 5, 3);
     let new = chain(&old, 20, 2);
-    assert_eq!(new.relation_of(new.mark()), ConfigRelation::Same);
-    assert_eq!(new.relation_of(old.mark()), ConfigRelation::Behind);
-    assert_eq!(new.relation_of(genesis().mark()), ConfigRelation::Behind);
-    assert_eq!(old.relation_of(new.mark()), ConfigRelation::Ahead);
+    assert_eq!(new.relation_of(new.version()), ConfigRelation::Same);
+    assert_eq!(new.relation_of(old.version()), ConfigRelation::Behind);
+    assert_eq!(new.relation_of(genesis().version()), ConfigRelation::Behind);
+    assert_eq!(old.relation_of(new.version()), ConfigRelation::Ahead);
     // The same number with another hash, and a number that never existed.
     let other = changed(&changed(&genesis(), 5, &zone("x")).unwrap(), 21, &policy(1)).unwrap();
-    assert_eq!(new.relation_of(other.mark()), ConfigRelation::Forked);
-    assert_eq!(other.relation_of(old.mark()), ConfigRelation::Forked);
+    assert_eq!(new.relation_of(other.version()), ConfigRelation::Forked);
+    assert_eq!(other.relation_of(old.version()), ConfigRelation::Forked);
     let never = ConfigVersion {
         change: ChangeId::new(19),
         hash: 1,
@@ -237,10 +240,10 @@ fn the_same_change_in_another_history_is_another_state() {
         let stamp = ClusterTime::from_nanos(stamp);
         genesis().apply(at, stamp, by, expect, &zone("x")).unwrap()
     };
-    assert_eq!(made(1, "ann").mark(), made(1, "ann").mark());
+    assert_eq!(made(1, "ann").version(), made(1, "ann").version());
     for other in [made(2, "ann"), made(1, "bob")] {
         assert_eq!(
-            made(1, "ann").relation_of(other.mark()),
+            made(1, "ann").relation_of(other.version()),
             ConfigRelation::Forked
         );
     }
@@ -251,11 +254,11 @@ fn the_history_is_bounded_and_what_is_forgotten_is_believed() {
     let old = chain(&genesis(), 5, 1);
     let new = chain(&old, 6, CONFIG_HISTORY_MAX);
     assert_eq!(new.history().count(), CONFIG_HISTORY_MAX);
-    assert_eq!(new.relation_of(old.mark()), ConfigRelation::Behind);
-    assert_eq!(new.relation_of(genesis().mark()), ConfigRelation::Behind);
+    assert_eq!(new.relation_of(old.version()), ConfigRelation::Behind);
+    assert_eq!(new.relation_of(genesis().version()), ConfigRelation::Behind);
     let other = ConfigVersion {
         hash: 1,
-        ..genesis().mark()
+        ..genesis().version()
     };
     assert_eq!(new.relation_of(other), ConfigRelation::Forked);
     let by: Vec<&str> = new.history().map(|past| past.by.as_str()).collect();
@@ -296,13 +299,13 @@ fn drain(node: u64, drains: bool) -> Change {
 #[test]
 fn the_drain_flag_is_encoded_and_hashed() {
     let drained = changed(&sample(), 302, &drain(2, true)).unwrap();
-    assert!(drained.drains(NodeId::new(2)) && !drained.drains(NodeId::new(3)));
+    assert!(drained.is_draining(NodeId::new(2)) && !drained.is_draining(NodeId::new(3)));
     let bytes = drained.encode();
     assert_eq!(SharedConfig::parse(&bytes), Ok(drained.clone()));
     let outcome = changed(&sample(), 302, &drain(2, false)).unwrap();
-    assert_ne!(outcome.mark(), drained.mark());
+    assert_ne!(outcome.version(), drained.version());
     let back = changed(&drained, 303, &drain(2, false)).unwrap();
-    assert!(!back.drains(NodeId::new(2)));
+    assert!(!back.is_draining(NodeId::new(2)));
     let mut stranger = drained.clone();
     stranger.draining.insert(NodeId::new(9));
     let refused = Err(FormError::Impossible(
@@ -322,7 +325,7 @@ fn which_zones_are_closed_is_in_the_bytes_and_in_the_hash() {
     assert_eq!(outcome.unwrap_err(), no_such);
     let frozen = shut(&sample(), 302, "prod", Access::Frozen).unwrap();
     let drained = shut(&sample(), 302, "prod", Access::Draining).unwrap();
-    assert_ne!(frozen.mark(), drained.mark());
+    assert_ne!(frozen.version(), drained.version());
     let prod = frozen.zone_named("prod").unwrap();
     assert_eq!(frozen.access(prod), Access::Frozen);
     assert_eq!(frozen.access(ZoneId::new(0)), Access::Open);
@@ -338,9 +341,12 @@ fn which_zones_are_closed_is_in_the_bytes_and_in_the_hash() {
     let rate = NonZeroU32::new(100);
     let name = "prod".into();
     let slowed = changed(&sample(), 302, &Change::Rate { name, rate }).unwrap();
-    assert_eq!((slowed.rate(prod), frozen.rate(prod)), (rate, None));
+    assert_eq!(
+        (slowed.zone_rate_limit(prod), frozen.zone_rate_limit(prod)),
+        (rate, None)
+    );
     assert_eq!(SharedConfig::parse(&slowed.encode()), Ok(slowed.clone()));
-    assert_ne!(slowed.mark(), open.mark());
+    assert_ne!(slowed.version(), open.version());
     // Bytes that no server writes.
     let refused = |closed: &[(u32, Access)]| {
         let mut bytes = sample().encode().to_vec();
@@ -395,8 +401,8 @@ fn one_that_may_lead_never_drains() {
     )
     .unwrap();
     let next = gone.next_membership(Slot::new(305), |_| true).unwrap();
-    let turned = gone.turn(Slot::new(305), ClusterTime::ZERO, &next);
-    assert!(!turned.drains(NodeId::new(1)) && turned.drains(NodeId::new(2)));
+    let turned = gone.after_stop_sign(Slot::new(305), ClusterTime::ZERO, &next);
+    assert!(!turned.is_draining(NodeId::new(1)) && turned.is_draining(NodeId::new(2)));
 }
 
 #[test]

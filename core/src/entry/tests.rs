@@ -47,9 +47,15 @@ fn a_leaders_start_names_its_ballot() {
     assert_eq!(start.bytes().as_ref(), golden);
     let back = Entry::parse(start.bytes().clone()).unwrap();
     let (ballot, slot) = (ballot(), Slot::new(9));
-    assert_eq!(back.start_at(slot), Some(LeadershipStart { ballot, slot }));
-    assert_eq!(start_in(start.bytes(), slot), back.start_at(slot));
-    assert_eq!(entry().start_at(slot), None);
+    assert_eq!(
+        back.leader_start_at(slot),
+        Some(LeadershipStart { ballot, slot })
+    );
+    assert_eq!(
+        peek_leader_start(start.bytes(), slot),
+        back.leader_start_at(slot)
+    );
+    assert_eq!(entry().leader_start_at(slot), None);
 }
 
 /// With such a start in the log, all later leaders would count as earlier ones.

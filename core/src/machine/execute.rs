@@ -32,7 +32,7 @@ pub(super) mod level_upgrade;
 impl Machine {
     /// Applies a command. The outcome is what retries are answered from, if that is more than the
     /// answer itself.
-    pub(super) fn operate(
+    pub(super) fn execute_operation(
         &mut self,
         origin: LogPosition,
         command: &Command,
@@ -43,23 +43,23 @@ impl Machine {
         let refused = |refusal| (Answer::Refused(refusal), None);
         let answer = match &command.operation {
             Operation::Acquire(acquire) => {
-                let open = self.choice_of((zone, &command.principal), acquire);
+                let open = self.narrow_any_of_claim((zone, &command.principal), acquire);
                 let done = open.and_then(|open| self.acquire(origin, command, &open, from, events));
                 return done.unwrap_or_else(refused);
             }
             Operation::Convert(convert) => {
-                let done = self.convert((origin, zone), convert, from, events);
+                let done = self.convert_grant((origin, zone), convert, from, events);
                 return done.unwrap_or_else(refused);
             }
             Operation::Release { key, fence, all } => {
                 self.release((zone, key, *fence), *all, from, events)
             }
             Operation::Transfer { key, fence, to } => {
-                self.transfer((zone, key, *fence), *to, events)
+                self.transfer_grant((zone, key, *fence), *to, events)
             }
-            Operation::Cancel { ticket } => self.cancel(zone, *ticket, from, events),
+            Operation::Cancel { ticket } => self.cancel_ticket(zone, *ticket, from, events),
             Operation::Confirm { ticket } => {
-                self.confirm((zone, *ticket), command.command_id, events)
+                self.confirm_offer((zone, *ticket), command.command_id, events)
             }
             Operation::CallerLeft {
                 ticket,
@@ -68,9 +68,11 @@ impl Machine {
             } => {
                 let mut id = command.command_id;
                 id.seq = *last;
-                self.caller_left((zone, *ticket), id, *returns, events)
+                self.on_caller_left((zone, *ticket), id, *returns, events)
             }
-            Operation::Unheard(unheard) => self.unheard(zone, *unheard, command.command_id),
+            Operation::Unheard(unheard) => {
+                self.on_grant_undelivered(zone, *unheard, command.command_id)
+            }
             Operation::OpenSession {
                 ttl_ms,
                 identifier,
@@ -80,24 +82,28 @@ impl Machine {
                 let lives = (*threads, *grace_ms);
                 self.open_session((origin, command), *ttl_ms, identifier, lives, events)
             }
-            Operation::Detach { session } => self.detach(zone, *session, command.command_id),
+            Operation::Detach { session } => {
+                self.detach_session(zone, *session, command.command_id)
+            }
             Operation::CloseSession { session } => self.close_session(zone, *session, events),
-            Operation::Resize { key, capacity } => self.resize(zone, key, *capacity, events),
-            Operation::Force(force) => self.force(command, force, events),
-            Operation::Kill(kill) => self.kill(command, kill, events),
-            Operation::Write(write) => self.write(origin, command, write, events),
+            Operation::Resize { key, capacity } => self.resize_lock(zone, key, *capacity, events),
+            Operation::Force(force) => self.force_grant(command, force, events),
+            Operation::Kill(kill) => self.kill_session(command, kill, events),
+            Operation::Write(write) => self.write_metadata(origin, command, write, events),
             Operation::Pass { key, fence } => self.pass_gate(zone, key, *fence),
             Operation::SetLimit { name, group, max } => {
                 self.set_limit(zone, (name, group, *max), events)
             }
             Operation::RemoveLimit { name } => self.remove_limit(zone, name, events),
             push @ Operation::Push { .. } => {
-                self.push((origin, zone), PushFields::of(push), events)
+                self.push_item((origin, zone), PushFields::from_operation(push), events)
             }
-            Operation::Complete { key, fence } => self.report((zone, key, *fence), None, events),
+            Operation::Complete { key, fence } => {
+                self.report_item((zone, key, *fence), None, events)
+            }
             Operation::FailAttempt { key, fence } | Operation::ReportFailure { key, fence, .. } => {
-                let failure = FailureReport::of(&command.operation);
-                self.report((zone, key, *fence), Some(failure), events)
+                let failure = FailureReport::from_operation(&command.operation);
+                self.report_item((zone, key, *fence), Some(failure), events)
             }
             Operation::RetryItem { queue, item } => {
                 self.retry_item((origin, zone), (queue, *item), events)
@@ -112,18 +118,18 @@ impl Machine {
         answer.map_or_else(refused, |answer| (answer, None))
     }
 
-    /// What would become of a command. Each arm calls the function by which [`Self::operate`] decides.
-    pub(super) fn foresee(&self, command: &Command) -> Result<DryRun, Refusal> {
+    /// What would become of a command. Each arm calls the function by which [`Self::execute_operation`] decides.
+    pub(super) fn dry_run_operation(&self, command: &Command) -> Result<DryRun, Refusal> {
         let zone = command.zone;
-        let session = self.session_that_asks(command)?;
-        let origin = LogPosition::after(self.applied);
+        let session = self.requesting_session(command)?;
+        let origin = LogPosition::first_after(self.applied);
         let ends = match &command.operation {
             Operation::Acquire(acquire) => {
-                let acquire = self.choice_of((zone, &command.principal), acquire)?;
-                self.check_room_for_value(zone, &acquire.parts)?;
-                return self.foresee_claim(command, &acquire, session);
+                let acquire = self.narrow_any_of_claim((zone, &command.principal), acquire)?;
+                self.check_value_quota(zone, &acquire.parts)?;
+                return self.dry_run_claim(command, &acquire, session);
             }
-            Operation::Convert(convert) => return self.foresee_conversion(zone, convert, session),
+            Operation::Convert(convert) => return self.dry_run_conversion(zone, convert, session),
             Operation::Release { key, fence, all } => {
                 let is_known = command.client != RetryIdentity::None;
                 match self.plan_release((zone, key, *fence), *all, is_known)? {
@@ -132,44 +138,54 @@ impl Machine {
                 }
             }
             Operation::Transfer { key, fence, to } => {
-                vec![self.transfer_target((zone, key, *fence), *to)?.0]
+                vec![self.plan_transfer((zone, key, *fence), *to)?.0]
             }
             Operation::Force(force) => vec![self.plan_force(zone, force)?.0],
             Operation::Kill(Kill { session, .. }) => {
-                let found = self.session_of(zone, *session);
-                self.ended_with(found.ok_or(Refusal::NoSuchSession)?)
+                let found = self.find_live_session(zone, *session);
+                self.grants_ending_with(found.ok_or(Refusal::NoSuchSession)?)
             }
             Operation::CloseSession { session } => {
-                self.ended_with(self.living_session(zone, *session)?)
+                self.grants_ending_with(self.require_live_session(zone, *session)?)
             }
-            Operation::KeepAlive { session } => none(self.living_session(zone, *session)?),
-            Operation::Renew { key, fence, .. } => none(self.plan_renewal(zone, key, *fence)?),
-            Operation::Cancel { ticket } => none(self.ticket_to_cancel(zone, *ticket, session)?),
+            Operation::KeepAlive { session } => {
+                no_grants_lost(self.require_live_session(zone, *session)?)
+            }
+            Operation::Renew { key, fence, .. } => {
+                no_grants_lost(self.plan_renewal(zone, key, *fence)?)
+            }
+            Operation::Cancel { ticket } => {
+                no_grants_lost(self.ticket_to_cancel(zone, *ticket, session)?)
+            }
             Operation::OpenSession { identifier, .. } => {
-                none(self.plan_session(command, identifier)?)
+                no_grants_lost(self.plan_session(command, identifier)?)
             }
-            Operation::Resize { key, .. } => none(self.lock_with_permits(zone, key)?),
-            Operation::Write(write) => none(self.plan_write(origin, zone, write)?),
-            Operation::Pass { key, fence } => none(self.plan_pass(zone, key, *fence)?),
+            Operation::Resize { key, .. } => no_grants_lost(self.require_permit_lock(zone, key)?),
+            Operation::Write(write) => no_grants_lost(self.plan_write(origin, zone, write)?),
+            Operation::Pass { key, fence } => {
+                no_grants_lost(self.plan_pass_gate(zone, key, *fence)?)
+            }
             Operation::SetLimit { name, group, max } => {
-                none(self.plan_limit(zone, (name, group, *max))?)
+                no_grants_lost(self.plan_limit(zone, (name, group, *max))?)
             }
-            Operation::RemoveLimit { name } => none(self.limit_named(zone, name)?),
+            Operation::RemoveLimit { name } => no_grants_lost(self.require_limit(zone, name)?),
             push @ Operation::Push { .. } => {
-                none(self.plan_push((origin, zone), PushFields::of(push))?)
+                no_grants_lost(self.plan_push((origin, zone), PushFields::from_operation(push))?)
             }
             Operation::Complete { key, fence }
             | Operation::FailAttempt { key, fence }
             | Operation::ReportFailure { key, fence, .. } => {
-                vec![self.plan_report((zone, key, *fence))?.0]
+                vec![self.plan_item_report((zone, key, *fence))?.0]
             }
             Operation::RetryItem { queue, item } | Operation::DropItem { queue, item } => {
-                none(self.idle_item(zone, queue, *item)?)
+                no_grants_lost(self.require_idle_item(zone, queue, *item)?)
             }
             Operation::DropFailedItem { queue, item } => {
-                none(self.failed_item(zone, queue, *item)?)
+                no_grants_lost(self.require_failed_item(zone, queue, *item)?)
             }
-            Operation::Configure(change) => none(self.plan_change(origin, command, change)?),
+            Operation::Configure(change) => {
+                no_grants_lost(self.plan_config_change(origin, command, change)?)
+            }
             Operation::Confirm { .. }
             | Operation::Detach { .. }
             | Operation::CallerLeft { .. }
@@ -178,7 +194,7 @@ impl Machine {
                 return Err(Refusal::Invalid { what });
             }
         };
-        let blocker = |at| self.as_blocker(at, &self.parts_held(at));
+        let blocker = |at| self.grant_as_blocker(at, &self.held_lock_set(at));
         let ends = ends.into_iter().map(blocker).collect();
         Ok(DryRun::Do { ends })
     }
@@ -191,55 +207,57 @@ impl Machine {
         from: RequestSource,
         events: &mut Vec<Event>,
     ) -> Result<(Answer, Option<RequestOutcome>), Refusal> {
-        self.check_room_for_value(command.zone, &acquire.parts)?;
+        self.check_value_quota(command.zone, &acquire.parts)?;
         if acquire.parts.indirect().is_some() {
             return self.acquire_indirect((origin, command, acquire), from);
         }
         let (zone, session) = (command.zone, from.session());
-        let found = self.look(zone, &acquire.parts, events);
+        let found = self.refresh_and_find_locks(zone, &acquire.parts, events);
         let delay_ms = u16::try_from(acquire.delay_ms).unwrap_or(u16::MAX);
         if let Some(entered) = self.plan_reentry(session, &found, acquire) {
             let grant = entered?;
-            self.enter(grant, delay_ms);
-            return Ok(self.granted(grant, self.parts_held(grant)));
+            self.reenter_grant(grant, delay_ms);
+            return Ok(self.granted_answer(grant, self.held_lock_set(grant)));
         }
-        let queue_key = QueueKey::of_claim(self.stamp, acquire.priority, origin.ticket());
-        let holder = self.holder_to_keep(command, acquire, session);
+        let queue_key = QueueKey::for_claim(self.stamp, acquire.priority, origin.ticket_id());
+        let holder = self.holder_name_to_store(command, acquire, session);
         let claim = ClaimToDecide {
             zone,
             acquire,
             found: &found,
             queue_key,
             session,
-            name: self.name(&holder, session),
+            name: self.display_name(&holder, session),
             user: &command.principal,
         };
         let mut visits = self.limits.deadlock_visits;
-        let judged = self.plan(&claim, &mut visits);
-        self.spend_visits(visits);
+        let judged = self.plan_claim(&claim, &mut visits);
+        self.spend_deadlock_visits(visits);
         let judged = judged?;
         if let ClaimPlan::One(parts) = judged {
-            return self.acquire(origin, command, &acquire.of_one(parts), from, events);
+            return self.acquire(origin, command, &acquire.narrowed_to(parts), from, events);
         }
-        let options = self.options_of(command, acquire, holder);
+        let options = self.grant_options_for(command, acquire, holder);
         let wanted = found.into_iter().zip(acquire.parts.iter());
         let wanted =
-            wanted.map(|(at, part)| WantedLock::new(self.lock_for(zone, at, part), part.mode));
+            wanted.map(|(at, part)| WantedLock::new(self.ensure_lock(zone, at, part), part.mode));
         let wanted: PerLock<WantedLock> = wanted.collect();
         if judged == ClaimPlan::Waits {
-            let (ticket, action) = ((origin.ticket(), zone), TicketAction::Take(options));
+            let (ticket, action) = ((origin.ticket_id(), zone), TicketAction::Take(options));
             return Ok(self.enqueue(&wanted, ticket, acquire.wait_ms, action, from));
         }
         let grant = self.grant_at_once(&wanted, options, (command, from));
-        let granted = self.granted(grant, acquire.parts.without_value());
+        let granted = self.granted_answer(grant, acquire.parts.without_value());
         if acquire.reentrant {
-            wanted.iter().for_each(|it| self.let_in_next(it.lock));
+            wanted
+                .iter()
+                .for_each(|it| self.defer_if_next_reenters(it.lock));
         }
         Ok(granted)
     }
 
     /// What a claim that is not refused asks for, except its locks.
-    pub(super) fn options_of(
+    pub(super) fn grant_options_for(
         &mut self,
         command: &Command,
         acquire: &Acquire,
@@ -254,7 +272,7 @@ impl Machine {
             any: acquire.any.is_some(),
             asked: None,
             value: acquire.parts.value().map(|value| (**value).into()),
-            user: self.user_for(command),
+            user: self.ensure_user(command),
         }
     }
 
@@ -270,20 +288,20 @@ impl Machine {
             deadline: None,
             session: from.session(),
             request: from.request(),
-            told: self.told(options.life, from, command.command_id),
+            told: self.requests_answered_at_once(options.life, from, command.command_id),
             is_reserved: false,
             options,
         };
-        self.grant(wanted, terms)
+        self.create_grant(wanted, terms)
     }
 
     /// The answer to a claim that gets this grant at once, and the outcome for its retries.
-    pub(super) fn granted(
+    pub(super) fn granted_answer(
         &self,
         at: Ref<Grant>,
         parts: LockSet,
     ) -> (Answer, Option<RequestOutcome>) {
-        let grant = self.describe(at, parts, false);
+        let grant = self.describe_grant(at, parts, false);
         let fence = grant.fence;
         (
             Answer::Granted(grant),
@@ -292,7 +310,7 @@ impl Machine {
     }
 
     /// The lock of a part. The first claim for a lock decides how it is shared.
-    pub(super) fn lock_for(
+    pub(super) fn ensure_lock(
         &mut self,
         zone: ZoneId,
         found: Option<Ref<Lock>>,
@@ -300,7 +318,7 @@ impl Machine {
     ) -> Ref<Lock> {
         // While locks are woken, an unused one may still know how it was shared.
         if let Some(unused) = found.filter(|at| !self.queues.is_used(self.locks.at(*at))) {
-            self.locks.unshare(unused);
+            self.locks.remove_holder_counts(unused);
         }
         let at = found.unwrap_or_else(|| self.locks.insert(zone, part.key.as_bytes()));
         if let Mode::Permits { capacity, .. } = part.mode
@@ -334,61 +352,72 @@ impl Machine {
     }
 
     /// Changes the number of permits of a lock.
-    fn resize(
+    fn resize_lock(
         &mut self,
         zone: ZoneId,
         key: &Key,
         capacity: u32,
         events: &mut Vec<Event>,
     ) -> Result<Answer, Refusal> {
-        self.settle(zone, key, events);
-        let at = self.lock_with_permits(zone, key)?;
+        self.refresh_lock(zone, key, events);
+        let at = self.require_permit_lock(zone, key)?;
         self.locks.set_capacity(at, capacity);
-        self.budget.allow_one();
+        self.budget.allow_one_key();
         self.woken.push_back(at);
-        self.wake(false, events);
+        self.serve_marked_locks(false, events);
         Ok(Answer::Resized { capacity })
     }
 
     /// A lock that is in use and shared by permits.
-    pub(super) fn lock_with_permits(&self, zone: ZoneId, key: &Key) -> Result<Ref<Lock>, Refusal> {
-        let found = self.locks.named(zone, key.as_bytes());
+    pub(super) fn require_permit_lock(
+        &self,
+        zone: ZoneId,
+        key: &Key,
+    ) -> Result<Ref<Lock>, Refusal> {
+        let found = self.locks.find(zone, key.as_bytes());
         let by_permits = found.filter(|at| self.locks.capacity(self.locks.at(*at)).is_some());
         by_permits.ok_or(Refusal::NoPermits)
     }
 
     /// The locks of a claim, after their expired claims were removed. `None` for a lock that is
     /// free and not waited for.
-    pub(super) fn look(
+    pub(super) fn refresh_and_find_locks(
         &mut self,
         zone: ZoneId,
         parts: &LockSet,
         events: &mut Vec<Event>,
     ) -> PerLock<Option<Ref<Lock>>> {
-        let settle = |part: &Part| self.settle(zone, &part.key, events);
+        let settle = |part: &Part| self.refresh_lock(zone, &part.key, events);
         let mut found: PerLock<Option<Ref<Lock>>> = parts.iter().map(settle).collect();
         // Updating one lock may have removed the record of another.
         for at in &mut found {
-            *at = at.filter(|at| self.locks.peek(*at).is_some());
+            *at = at.filter(|at| self.locks.try_at(*at).is_some());
         }
         found
     }
 
-    pub(super) fn exceeded(&self, zone: ZoneId, keys: usize, free: bool) -> Option<Limited> {
+    pub(super) fn exceeded_zone_limit(
+        &self,
+        zone: ZoneId,
+        keys: usize,
+        free: bool,
+    ) -> Option<Limited> {
         let quota = self.shared.quota(zone);
         self.zones.get(&zone)?;
-        let waiting = self.queues.waiting_in(zone) + keys;
-        if self.grants.held_in(zone) + waiting > capped(self.limits.locks, quota.locks) {
+        let waiting = self.queues.waiting_count_in(zone) + keys;
+        if self.grants.held_count_in(zone) + waiting
+            > effective_limit(self.limits.locks, quota.locks)
+        {
             return Some(Limited::Locks);
         }
-        let tickets_max = capped(self.limits.tickets, quota.tickets);
+        let tickets_max = effective_limit(self.limits.tickets, quota.tickets);
         (!free && waiting > tickets_max).then_some(Limited::Tickets)
     }
 
     /// The holder's name to store. It is the name in the claim, the identifier of the session, the
     /// authenticated user, or the session's number, whichever comes first. It is empty if the grant
     /// lives with a session that has an identifier.
-    pub(super) fn holder_to_keep(
+    pub(super) fn holder_name_to_store(
         &self,
         command: &Command,
         acquire: &Acquire,
@@ -397,7 +426,7 @@ impl Machine {
         if !acquire.holder.is_empty() {
             return Box::from(&*acquire.holder);
         }
-        let identifier = self.name(&[], session);
+        let identifier = self.display_name(&[], session);
         if !identifier.is_empty() {
             let has_it = acquire.life == Lifetime::Session;
             return Box::from(if has_it { &[] } else { identifier });
@@ -423,21 +452,21 @@ impl Machine {
         let (already, entered) = match released {
             ReleasePlan::Already(None) => (true, 0),
             ReleasePlan::Already(Some(dead)) => {
-                self.budget.allow_one();
-                self.lose(dead, events);
-                self.wake(false, events);
+                self.budget.allow_one_key();
+                self.lose_grant(dead, events);
+                self.serve_marked_locks(false, events);
                 (true, 0)
             }
             ReleasePlan::Entry(at) => {
-                self.grants.change(at, |grant| grant.entered -= 1);
+                self.grants.update(at, |grant| grant.entered -= 1);
                 (false, self.grants.at(at).entered)
             }
             ReleasePlan::Grant(at) => {
-                self.budget.allow_one();
-                self.tell_no_more(at);
-                self.note_grant(at, LockEventKind::Released, None);
-                self.end(at, events);
-                self.wake(false, events);
+                self.budget.allow_one_key();
+                self.remove_from_taken_list(at);
+                self.record_grant_event(at, LockEventKind::Released, None);
+                self.end_grant(at, events);
+                self.serve_marked_locks(false, events);
                 (false, 0)
             }
         };
@@ -459,8 +488,8 @@ impl Machine {
         if fence > given.unwrap_or_default() {
             return Err(Refusal::NotHeld);
         }
-        let found = self.grant_of(zone, key.as_bytes(), fence);
-        let Some(at) = found.filter(|at| self.is_alive(self.grants.at(*at))) else {
+        let found = self.find_grant(zone, key.as_bytes(), fence);
+        let Some(at) = found.filter(|at| self.is_grant_alive(self.grants.at(*at))) else {
             return Ok(ReleasePlan::Already(found));
         };
         if self.grants.at(at).entered <= 1 || all {
@@ -474,20 +503,20 @@ impl Machine {
         Ok(ReleasePlan::Entry(at))
     }
 
-    fn cancel(
+    fn cancel_ticket(
         &mut self,
         zone: ZoneId,
         id: TicketId,
         from: RequestSource,
         events: &mut Vec<Event>,
     ) -> Result<Answer, Refusal> {
-        if let Some(at) = self.tickets.named(zone, &id) {
-            self.still_waits(at, events);
+        if let Some(at) = self.tickets.find(zone, &id) {
+            self.refresh_wait(at, events);
         }
         let at = self.ticket_to_cancel(zone, id, from.session())?;
-        self.end_ticket(at, Refusal::Cancelled, events);
-        self.budget.allow_one();
-        self.wake(false, events);
+        self.refuse_ticket(at, Refusal::Cancelled, events);
+        self.budget.allow_one_key();
+        self.serve_marked_locks(false, events);
         Ok(Answer::Cancelled { ticket: id })
     }
 
@@ -498,7 +527,7 @@ impl Machine {
         id: TicketId,
         session: Option<Ref<Session>>,
     ) -> Result<Ref<Ticket>, Refusal> {
-        let found = self.tickets.named(zone, &id);
+        let found = self.tickets.find(zone, &id);
         let own = found.filter(|at| {
             let ticket = self.tickets.at(*at);
             let owner = ticket.session();
@@ -507,13 +536,13 @@ impl Machine {
         own.ok_or(Refusal::NoSuchTicket)
     }
 
-    fn confirm(
+    fn confirm_offer(
         &mut self,
         (zone, id): (ZoneId, TicketId),
         command_id: CommandId,
         events: &mut Vec<Event>,
     ) -> Result<Answer, Refusal> {
-        let waiting = self.hear_again((zone, id), command_id, events);
+        let waiting = self.on_waiter_confirmed((zone, id), command_id, events);
         let at = waiting.ok_or(Refusal::NoSuchTicket)?;
         let ticket = self.tickets.at(at);
         if ticket.offered && !ticket.has_caller_at(command_id.node) {
@@ -521,10 +550,10 @@ impl Machine {
         }
         if ticket.offered {
             let answer = self.grant_ticket(at, events);
-            self.wake(false, events);
+            self.serve_marked_locks(false, events);
             return Ok(answer);
         }
-        Ok(self.queued(ticket))
+        Ok(self.queued_answer(ticket))
     }
 }
 
@@ -539,12 +568,12 @@ pub(super) enum ReleasePlan {
 }
 
 /// The smaller of the machine's limit and the zone's quota.
-pub(super) fn capped(limit: usize, quota: Option<u64>) -> usize {
+pub(super) fn effective_limit(limit: usize, quota: Option<u64>) -> usize {
     let quota = quota.and_then(|quota| usize::try_from(quota).ok());
     quota.map_or(limit, |quota| quota.min(limit))
 }
 
 /// No holder would lose a lock.
-fn none<T>(_: T) -> Vec<Ref<Grant>> {
+fn no_grants_lost<T>(_: T) -> Vec<Ref<Grant>> {
     vec![]
 }

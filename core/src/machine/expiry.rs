@@ -29,34 +29,34 @@ pub(super) enum DueRecord {
 impl Machine {
     /// Ends what is due in one zone or in all, as far as the budget allows. The rest stays first in its
     /// heap and counts as ended for every command. The next entries continue with it.
-    pub(super) fn expire(&mut self, zone: Option<ZoneId>, events: &mut Vec<Event>) {
+    pub(super) fn expire_due(&mut self, zone: Option<ZoneId>, events: &mut Vec<Event>) {
         while !self.budget.is_used_up()
             && let Some(due) = self.first_due(zone)
             && self.is_due(due)
         {
             match due {
                 DueRecord::Session(session) => {
-                    self.spend(1);
+                    self.spend_key_budget(1);
                     self.end_session(session, SessionEnding::Expired, events);
                 }
                 DueRecord::Lease(grant) => {
-                    self.spend(self.grants.keys_held(grant));
-                    self.lose(grant, events);
+                    self.spend_key_budget(self.grants.key_count(grant));
+                    self.lose_grant(grant, events);
                 }
                 DueRecord::Ticket(ticket) => {
-                    self.spend(self.keys_wanted(ticket));
-                    self.fail(ticket, events);
+                    self.spend_key_budget(self.wanted_key_count(ticket));
+                    self.expire_ticket(ticket, events);
                 }
                 DueRecord::Answer(request) => {
-                    self.spend(1);
+                    self.spend_key_budget(1);
                     self.requests.forget(request);
                 }
                 DueRecord::Item(item) => {
-                    self.spend(1);
-                    self.item_due(item);
+                    self.spend_key_budget(1);
+                    self.on_item_due(item);
                 }
             }
-            self.wake(false, events);
+            self.serve_marked_locks(false, events);
         }
     }
 
@@ -91,7 +91,7 @@ impl Machine {
         timers: &Timers<T>,
         kind: fn(Ref<T>) -> DueRecord,
     ) -> impl Iterator<Item = ZoneId> {
-        let firsts = timers.firsts().iter();
+        let firsts = timers.first_per_zone().iter();
         firsts.map_while(move |(zone, at)| self.is_due(kind(*at)).then_some(*zone))
     }
 
@@ -101,8 +101,8 @@ impl Machine {
 
     pub(super) fn due_at(&self, due: DueRecord) -> ClusterTime {
         match due {
-            DueRecord::Session(at) => self.grace.effective(self.sessions.at(at).deadline),
-            DueRecord::Lease(at) => self.grace.effective(self.grants.at(at).deadline()),
+            DueRecord::Session(at) => self.grace.effective_deadline(self.sessions.at(at).deadline),
+            DueRecord::Lease(at) => self.grace.effective_deadline(self.grants.at(at).deadline()),
             DueRecord::Ticket(at) => self.tickets.at(at).deadline,
             DueRecord::Answer(at) => self.requests.at(at).forget_at,
             DueRecord::Item(at) => self.items.at(at).until,

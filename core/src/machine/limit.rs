@@ -9,7 +9,7 @@ use super::lock::grant::WantedLock;
 use super::store::ReopenScope;
 use super::store::queue_key::QueueKey;
 use super::store::records::{Lock, Ticket};
-use super::{Machine, u64_of};
+use super::{Machine, len_to_u64};
 use crate::base::hash::hash64;
 use crate::base::ids::ZoneId;
 use crate::base::limits::PERMITS_MAX;
@@ -17,7 +17,7 @@ use crate::base::name_pairs::RawPair;
 use crate::collections::table::Ref;
 use crate::protocol::answer::{Answer, Event, LimitFull, Refusal, Table as Limited};
 use crate::protocol::command::Mode;
-use crate::protocol::key::{Key, KeyKind, LIMIT_NAME, text_in};
+use crate::protocol::key::{Key, KeyKind, LIMIT_NAME, reserved_text};
 use crate::protocol::limit_group::Group;
 use crate::protocol::lock_set::Part;
 use alloc::boxed::Box;
@@ -52,7 +52,7 @@ impl Limit {
     }
 
     /// The name of the limit that this one overrides, if any.
-    pub(crate) fn overrides(&self) -> Option<&str> {
+    pub(crate) fn overridden_name(&self) -> Option<&str> {
         self.name.split_once('/').map(|(limit, _)| limit)
     }
 
@@ -63,31 +63,31 @@ impl Limit {
 
     /// The key by which lists select and sort the limit: its group and its name.
     pub(crate) fn list_key(&self) -> Key {
-        Key::counter(&self.name, self.group.raw())
+        Key::for_counter(&self.name, self.group.raw_pairs())
     }
 }
 
 /// The hash of a limit's name. Its overrides have the same.
-pub(super) fn hash_of_limit(name: &str) -> u64 {
+pub(super) fn limit_name_hash(name: &str) -> u64 {
     let (limit, _) = name.split_once('/').unwrap_or((name, ""));
     hash64(limit.as_bytes())
 }
 
 /// That hash for the limit of a counter.
-pub(super) fn hash_of_counted(counter: &[u8]) -> u64 {
-    hash_of_limit(text_in(counter, LIMIT_NAME))
+pub(super) fn counter_limit_hash(counter: &[u8]) -> u64 {
+    limit_name_hash(reserved_text(counter, LIMIT_NAME))
 }
 
 impl Machine {
     /// The counters of the limits that apply to a claim with these pairs, each with the permits that
     /// the claim takes and the limit's maximum.
-    pub(super) fn counters(
+    pub(super) fn applicable_counters(
         &self,
         zone: ZoneId,
         pairs: &[u8],
         n: u32,
     ) -> Result<Vec<Part>, Refusal> {
-        let applying = self.rules.applying(zone, pairs)?.into_iter();
+        let applying = self.rules.find_applicable(zone, pairs)?.into_iter();
         let counters = applying.filter(|it| !it.is_replaced).map(|it| {
             let (key, capacity) = (it.counter, it.limit.capacity());
             let mode = Mode::Permits { n, capacity };
@@ -97,15 +97,20 @@ impl Machine {
     }
 
     /// The refusal of a claim that does not get its permits of a counter.
-    pub(super) fn limit_full(&self, zone: ZoneId, queue_key: QueueKey, counter: &Part) -> Refusal {
-        let lock = self.locks.named(zone, counter.key.as_bytes());
+    pub(super) fn limit_full_refusal(
+        &self,
+        zone: ZoneId,
+        queue_key: QueueKey,
+        counter: &Part,
+    ) -> Refusal {
+        let lock = self.locks.find(zone, counter.key.as_bytes());
         // No holder is compatible with this mode, so all are shown.
         let wanted = lock.map(|lock| WantedLock::new(lock, Mode::Exclusive));
         Refusal::Limited {
             by: self.blockers(queue_key, None, wanted.into_iter()),
             limit: Box::new(LimitFull {
                 counter: counter.key.clone(),
-                max: counter.mode.numbers().2,
+                max: counter.mode.to_numbers().2,
                 used: lock.map_or(0, |lock| self.locks.permits_taken(lock)),
             }),
         }
@@ -123,15 +128,15 @@ impl Machine {
             group: Group::from_key(Key::copied(group.as_key().as_bytes())),
             max,
         };
-        if let Some(limit) = new.overrides() {
+        if let Some(limit) = new.overridden_name() {
             let limit = self.rules.get(zone, limit).ok_or(Refusal::NoSuchLimit)?;
-            new.group = limit.group.and(group).ok_or(Refusal::OtherGroup)?;
+            new.group = limit.group.intersect(group).ok_or(Refusal::OtherGroup)?;
         }
         if let Some(old) = self.rules.get(zone, name) {
             let is_same = old.group == new.group;
             return is_same.then_some((new, false)).ok_or(Refusal::OtherGroup);
         }
-        if let Some(other) = self.rules.with_group_of(&new) {
+        if let Some(other) = self.rules.find_same_group(&new) {
             let by = other.name.to_string();
             return Err(Refusal::GroupInUse { by });
         }
@@ -151,12 +156,12 @@ impl Machine {
     ) -> Result<Answer, Refusal> {
         let (limit, is_new) = self.plan_limit(zone, limit)?;
         let name = limit.name.clone();
-        self.reviews.check_none(zone, &name)?;
-        if is_new && limit.overrides().is_some() {
-            if !self.remembers_searches() {
-                self.take_out_overridden(&limit);
+        self.reviews.check_none_pending(zone, &name)?;
+        if is_new && limit.overridden_name().is_some() {
+            if !self.has_search_cache() {
+                self.dequeue_overridden_claims(&limit);
             }
-            if self.may_free_channels(&limit) {
+            if self.can_unblock_channels(&limit) {
                 self.items
                     .reopen_limit(zone, &limit.name, ReopenScope::Dissolve);
             }
@@ -164,48 +169,54 @@ impl Machine {
             self.items
                 .reopen_limit(zone, &limit.name, ReopenScope::Limit);
         }
-        self.rules.put(limit);
-        self.reconsider(zone, &name, events);
+        self.rules.upsert(limit);
+        self.on_limit_changed(zone, &name, events);
         Ok(Answer::LimitSet { is_new })
     }
 
     /// Whether channels may wait at a counter that a new override replaces. If it gives all values of its
     /// limit, that is one counter.
-    fn may_free_channels(&self, by: &Limit) -> bool {
+    fn can_unblock_channels(&self, by: &Limit) -> bool {
         let own = by.group.as_key().as_bytes();
-        let limit = by.overrides().and_then(|it| self.rules.get(by.zone, it));
+        let limit = by
+            .overridden_name()
+            .and_then(|it| self.rules.get(by.zone, it));
         let counter = limit.and_then(|limit| {
-            let found = limit.group.raw().map(|it| RawPair::named(own, it.name));
-            let given = found.map(|pair| pair.filter(|it| *it != it.any()));
+            let found = limit
+                .group
+                .raw_pairs()
+                .map(|it| RawPair::find(own, it.name));
+            let given = found.map(|pair| pair.filter(|it| *it != it.to_wildcard()));
             let values: Vec<RawPair<'_>> = given.collect::<Option<_>>()?;
-            Some(Key::counter(&limit.name, values.into_iter()))
+            Some(Key::for_counter(&limit.name, values.into_iter()))
         });
         counter.is_none_or(|it| self.items.has_group_at(by.zone, it.as_bytes()))
     }
 
     /// Takes the claims to which a new override applies out of the queues of its limit, by the rules of
-    /// the second level. The caller must then call [`Self::wake`].
-    fn take_out_overridden(&mut self, by: &Limit) {
+    /// the second level. The caller must then call [`Self::serve_marked_locks`].
+    fn dequeue_overridden_claims(&mut self, by: &Limit) {
         let is_of_limit = |lock: &&Lock| {
-            lock.zone == by.zone && by.overrides() == Some(text_in(&lock.key, LIMIT_NAME))
+            lock.zone == by.zone
+                && by.overridden_name() == Some(reserved_text(&lock.key, LIMIT_NAME))
         };
         let locks = self.queues.iter().map(|(_, it)| self.locks.at(it.lock));
         let waiting = locks.filter(is_of_limit).flat_map(|it| self.waiters(it));
         let mut visits = 0;
         let overridden = waiting.filter_map(|(ticket, entry)| {
             visits += 1;
-            let pairs = ticket.asked()?.indirect()?.key.as_bytes();
+            let pairs = ticket.requested_locks()?.indirect()?.key.as_bytes();
             (!ticket.offered && by.group.applies_to(pairs)).then_some(entry.ticket)
         });
         let overridden: Vec<Ref<Ticket>> = overridden.collect();
         self.budget.spend_visits(visits);
         for at in overridden {
-            self.wait_for_own_pairs(at);
+            self.requeue_at_claimed_pairs(at);
         }
     }
 
-    pub(super) fn limit_named(&self, zone: ZoneId, name: &str) -> Result<Ref<Limit>, Refusal> {
-        self.rules.named(zone, name).ok_or(Refusal::NoSuchLimit)
+    pub(super) fn require_limit(&self, zone: ZoneId, name: &str) -> Result<Ref<Limit>, Refusal> {
+        self.rules.find(zone, name).ok_or(Refusal::NoSuchLimit)
     }
 
     /// Removes an override, or a limit with its overrides.
@@ -215,18 +226,18 @@ impl Machine {
         name: &str,
         events: &mut Vec<Event>,
     ) -> Result<Answer, Refusal> {
-        let at = self.limit_named(zone, name)?;
-        self.reviews.check_none(zone, name)?;
-        let overrides = u64_of(self.rules.remove(at));
+        let at = self.require_limit(zone, name)?;
+        self.reviews.check_none_pending(zone, name)?;
+        let overrides = len_to_u64(self.rules.remove(at));
         self.dissolve_groups_of(zone, name);
-        self.reconsider(zone, name, events);
+        self.on_limit_changed(zone, name, events);
         Ok(Answer::LimitRemoved { overrides })
     }
 
     /// Serves the queues in which claims wait because of limits, after this one has changed. At the
     /// second level, that walks all wait queues.
-    fn reconsider(&mut self, zone: ZoneId, name: &str, events: &mut Vec<Event>) {
-        if self.remembers_searches() {
+    fn on_limit_changed(&mut self, zone: ZoneId, name: &str, events: &mut Vec<Event>) {
+        if self.has_search_cache() {
             return self.begin_review(zone, name, events);
         }
         let waits_for_limits = |at: &Ref<Lock>| {
@@ -238,7 +249,7 @@ impl Machine {
         let locks: Vec<Ref<Lock>> = locks.filter(waits_for_limits).collect();
         self.budget.spend_visits(self.queues.len());
         self.woken.extend(locks);
-        self.budget.allow_one();
-        self.wake(false, events);
+        self.budget.allow_one_key();
+        self.serve_marked_locks(false, events);
     }
 }

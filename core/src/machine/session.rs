@@ -1,8 +1,8 @@
 //! Sessions: a client's identity, valid on every server.
 
 use super::delivery::session_connections::SessionConnections;
-use super::execute::capped;
-use super::lock::grant::millis;
+use super::execute::effective_limit;
+use super::lock::grant::millis_rounded_down;
 use super::store::records::{DeferredTask, Session, SessionEnding};
 use super::{LogPosition, Machine};
 use crate::base::hash::hash64;
@@ -20,15 +20,15 @@ use core::time::Duration;
 
 impl Machine {
     /// Finds a live session by its id.
-    pub(super) fn session_of(&self, zone: ZoneId, id: SessionId) -> Option<Ref<Session>> {
-        let found = self.sessions.named(zone, &id);
+    pub(super) fn find_live_session(&self, zone: ZoneId, id: SessionId) -> Option<Ref<Session>> {
+        let found = self.sessions.find(zone, &id);
         found.filter(|at| self.is_session_alive(*at))
     }
 
     /// Whether the session has neither been ended nor expired.
     pub(super) fn is_session_alive(&self, at: Ref<Session>) -> bool {
         let session = self.sessions.at(at);
-        session.ending.is_none() && self.grace.effective(session.deadline) > self.stamp
+        session.ending.is_none() && self.grace.effective_deadline(session.deadline) > self.stamp
     }
 
     /// Opens a session.
@@ -56,7 +56,7 @@ impl Machine {
             done_through: RequestSeq::default(),
             answers: Vec::new(),
             identifier: identifier.as_ref().into(),
-            owner: self.owner(command),
+            owner: self.owner_hash(command),
             grants: None,
             tickets: None,
             taken: Vec::new(),
@@ -80,16 +80,16 @@ impl Machine {
         identifier: &[u8],
     ) -> Result<Option<Ref<Session>>, Refusal> {
         let zone = command.zone;
-        let owner = self.owner(command);
-        let namesake = self.sessions.namesake((zone, owner), identifier);
+        let owner = self.owner_hash(command);
+        let namesake = self.sessions.find_by_identifier((zone, owner), identifier);
         if namesake.is_some_and(|at| self.is_session_alive(at)) {
             return Err(Refusal::IdentifierInUse);
         }
         if self.shared.access(zone) != Access::Open {
             return Err(Refusal::ZoneClosed);
         }
-        let sessions_max = capped(self.limits.sessions, self.shared.quota(zone).sessions);
-        let sessions = self.sessions.open_in(zone);
+        let sessions_max = effective_limit(self.limits.sessions, self.shared.quota(zone).sessions);
+        let sessions = self.sessions.open_count_in(zone);
         if sessions - usize::from(namesake.is_some()) >= sessions_max {
             let what = Limited::Sessions;
             return Err(Refusal::Quota { what });
@@ -100,7 +100,7 @@ impl Machine {
     /// A hash of the user that sent a command. Zero if the client did not authenticate. Users choose
     /// the identifiers of their sessions independently of each other, so that none can keep another
     /// from opening a session.
-    fn owner(&self, command: &Command) -> u64 {
+    fn owner_hash(&self, command: &Command) -> u64 {
         if command.principal.is_empty() || self.level < Level::IN_TIME {
             return 0;
         }
@@ -114,9 +114,9 @@ impl Machine {
         id: SessionId,
         events: &mut Vec<Event>,
     ) -> Result<Answer, Refusal> {
-        let at = self.living_session(zone, id)?;
-        self.budget.allow_one();
-        self.lose_overdue(at, events);
+        let at = self.require_live_session(zone, id)?;
+        self.budget.allow_one_key();
+        self.lose_overdue_grants(at, events);
         self.end_session(at, SessionEnding::Closed, events);
         Ok(Answer::SessionClosed { session: id })
     }
@@ -134,11 +134,11 @@ impl Machine {
             let session = self.sessions.at(at).id;
             events.push(Event::SessionExpired { session });
         }
-        self.strip(at, events);
+        self.clean_up_session(at, events);
     }
 
     /// Removes what an ended session had, and then the session itself.
-    pub(super) fn strip(&mut self, at: Ref<Session>, events: &mut Vec<Event>) {
+    pub(super) fn clean_up_session(&mut self, at: Ref<Session>, events: &mut Vec<Event>) {
         loop {
             let session = self.sessions.at(at);
             let (grant, ticket) = (session.grants, session.tickets);
@@ -148,24 +148,24 @@ impl Machine {
                 return;
             }
             if self.budget.is_used_up() {
-                self.leave_over(DeferredTask::Session(at));
+                self.defer_work(DeferredTask::Session(at));
                 return;
             }
             if let Some(grant) = grant {
-                self.spend(self.grants.keys_held(grant));
-                self.lose(grant, events);
+                self.spend_key_budget(self.grants.key_count(grant));
+                self.lose_grant(grant, events);
             } else if let Some(ticket) = ticket {
-                self.spend(self.keys_wanted(ticket));
-                self.fail(ticket, events);
+                self.spend_key_budget(self.wanted_key_count(ticket));
+                self.expire_ticket(ticket, events);
             }
-            self.wake(false, events);
+            self.serve_marked_locks(false, events);
         }
     }
 
     /// Applies a renewal or keep-alive. It is judged at the previous entry's time, but the new
     /// deadline counts from `clock`, the time of its own entry. It is never answered from the
     /// stored answers (rule 15).
-    pub(super) fn renew(&mut self, command: &Command, clock: ClusterTime) -> Answer {
+    pub(super) fn apply_renewal(&mut self, command: &Command, clock: ClusterTime) -> Answer {
         let renewed = if let Operation::Renew { key, fence, ttl_ms } = &command.operation {
             self.renew_lease(command, (key, *fence), *ttl_ms, clock)
         } else if let Operation::KeepAlive { session } = &command.operation {
@@ -182,22 +182,24 @@ impl Machine {
         id: SessionId,
         clock: ClusterTime,
     ) -> Result<Answer, Refusal> {
-        let at = self.living_session(command.zone, id)?;
+        let at = self.require_live_session(command.zone, id)?;
         let ttl_ms = u64::from(self.sessions.at(at).ttl_ms);
         let until = clock.plus(Duration::from_millis(ttl_ms));
-        self.sessions.change(at, |session| {
+        self.sessions.update(at, |session| {
             session.kept_alive = Some(clock);
             session.deadline = match &mut session.connections {
-                Some(connections) => connections.hear(command.command_id, until),
+                Some(connections) => connections.record_support(command.command_id, until),
                 None => until,
             };
         });
         // Less than the ttl if the server has reported in the meantime that it lost the connection.
-        let ttl_ms = ttl_ms.min(millis(self.sessions.at(at).deadline.since(clock)));
+        let ttl_ms = ttl_ms.min(millis_rounded_down(
+            self.sessions.at(at).deadline.since(clock),
+        ));
         Ok(Answer::KeptAlive {
             session: id,
             ttl_ms,
-            taken: self.taken_of(at, clock),
+            taken: self.taken_grants_of(at, clock),
         })
     }
 }

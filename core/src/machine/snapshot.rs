@@ -21,11 +21,11 @@
 //! tables before it, except for the ticket that a stored answer waits for, and the group of an item.
 //!
 //! A snapshot is due when the entries since the last one have more bytes than a limit. So it is due
-//! at the same log slot on every server (rule 37). [`Machine::open_snapshot`] starts the snapshot
-//! at that slot, and [`Machine::snapshot_slice`] writes a limited part of it. If a record changes
+//! at the same log slot on every server (rule 37). [`Machine::begin_snapshot`] starts the snapshot
+//! at that slot, and [`Machine::write_snapshot_slice`] writes a limited part of it. If a record changes
 //! before it is written, its table keeps the old copy until then.
 
-use super::{Limits, Machine, StateScope, u64_of};
+use super::{Limits, Machine, StateScope, len_to_u64};
 use crate::base::hash::{StreamHasher, hash64};
 use crate::base::ids::{Slot, SnapshotId};
 use crate::entry::Entry;
@@ -105,8 +105,8 @@ pub(super) struct SnapshotSchedule {
 
 impl SnapshotSchedule {
     /// Counts an entry that was applied.
-    pub(super) fn count(&mut self, entry: &Entry, limits: &Limits) {
-        let bytes = u64_of(entry.bytes().len());
+    pub(super) fn on_entry_applied(&mut self, entry: &Entry, limits: &Limits) {
+        let bytes = len_to_u64(entry.bytes().len());
         self.log_bytes += bytes.max(limits.snapshot_entry_bytes_min);
         self.is_due = self.log_bytes > limits.snapshot_bytes;
         if self.is_due {
@@ -127,7 +127,7 @@ impl Machine {
     }
 
     /// The log slot of the snapshot that is being written.
-    pub fn snapshot_open(&self) -> Option<Slot> {
+    pub fn snapshot_in_progress(&self) -> Option<Slot> {
         self.snapshots
             .sweeping
             .as_ref()
@@ -135,15 +135,15 @@ impl Machine {
     }
 
     /// Starts a snapshot of the present state. Only one can be written at a time.
-    pub fn open_snapshot(&mut self) {
+    pub fn begin_snapshot(&mut self) {
         assert!(self.snapshots.sweeping.is_none(), "one snapshot at a time");
         assert!(
             self.form == StateScope::Full,
             "only a server with the whole state writes a snapshot"
         );
-        let version = head::version_of(self);
+        let version = head::format_version(self);
         let mut out = Vec::new();
-        head::put_all(&mut StateWriter(&mut out), self);
+        head::write_head(&mut StateWriter(&mut out), self);
         let tables = TABLES.iter().filter(|table| table.since <= version);
         let groups = tables.map(|table| (table.open)(self)).collect();
         self.snapshots.sweeping = Some(SnapshotInProgress {
@@ -162,8 +162,8 @@ impl Machine {
     pub fn state_hash(&self) -> u64 {
         let mut out = Vec::new();
         let mut to = StateWriter(&mut out);
-        head::put_all(&mut to, self);
-        let version = head::version_of(self).max(head::VERSION_WITH_USERS);
+        head::write_head(&mut to, self);
+        let version = head::format_version(self).max(head::VERSION_WITH_USERS);
         let tables = TABLES.iter().filter(|table| table.since <= version);
         tables.for_each(|table| (table.put)(self, &mut to));
         hash64(&out)
@@ -171,13 +171,13 @@ impl Machine {
 
     /// Continues the snapshot that is being written, by about `records_max` records and at most one
     /// chunk. `None` if no snapshot is being written.
-    pub fn snapshot_slice(&mut self, records_max: usize) -> Option<SnapshotSlice> {
+    pub fn write_snapshot_slice(&mut self, records_max: usize) -> Option<SnapshotSlice> {
         let mut sweeping = self.snapshots.sweeping.take()?;
         let mut left = records_max.max(1);
-        while left > 0 && sweeping.wants_more() {
-            left = left.saturating_sub(self.sweep_group(&mut sweeping));
+        while left > 0 && sweeping.needs_more_bytes() {
+            left = left.saturating_sub(self.write_next_group(&mut sweeping));
         }
-        let slice = sweeping.cut();
+        let slice = sweeping.cut_chunk();
         if !matches!(slice, SnapshotSlice::Done { .. }) {
             self.snapshots.sweeping = Some(sweeping);
         }
@@ -190,9 +190,9 @@ impl Machine {
         &mut self,
         mut put: impl FnMut(u32, &[u8]) -> Result<(), E>,
     ) -> Result<(SnapshotId, u32), E> {
-        self.open_snapshot();
+        self.begin_snapshot();
         loop {
-            match self.snapshot_slice(usize::MAX) {
+            match self.write_snapshot_slice(usize::MAX) {
                 Some(SnapshotSlice::More) => {}
                 Some(SnapshotSlice::Chunk { index, bytes, .. }) => put(index, &bytes)?,
                 Some(SnapshotSlice::Done { id, chunks }) => return Ok((id, chunks)),
@@ -203,19 +203,19 @@ impl Machine {
 
     /// Writes the next group of the section, or moves to the next section. Returns the work done,
     /// in records; everything else counts as one record.
-    fn sweep_group(&mut self, to: &mut SnapshotInProgress) -> usize {
+    fn write_next_group(&mut self, to: &mut SnapshotInProgress) -> usize {
         if let Section::Table(table, _) = to.section
             && let Some(records) = (table.sweep)(self, &mut to.out)
         {
             return 1 + records;
         }
-        to.begin_next();
+        to.begin_next_section();
         1
     }
 }
 
 /// Computes the hash in the id of a snapshot with these chunks.
-pub fn hash_of<'c>(chunks: impl IntoIterator<Item = &'c [u8]>) -> u64 {
+pub fn hash_chunks<'c>(chunks: impl IntoIterator<Item = &'c [u8]>) -> u64 {
     let mut hash = StreamHasher::new();
     for chunk in chunks {
         hash_chunk(&mut hash, chunk);
@@ -231,11 +231,11 @@ fn hash_chunk(hash: &mut StreamHasher, payload: &[u8]) {
 }
 
 impl SnapshotInProgress {
-    fn wants_more(&self) -> bool {
+    fn needs_more_bytes(&self) -> bool {
         !self.section.is_end() && self.out.len() < self.chunk_bytes
     }
 
-    fn begin_next(&mut self) {
+    fn begin_next_section(&mut self) {
         self.section = self.section.next(self.version);
         if let Some(groups) = self.groups.pop_front() {
             StateWriter(&mut self.out).count(groups);
@@ -243,7 +243,7 @@ impl SnapshotInProgress {
     }
 
     /// Cuts off a chunk if one is full, or if it is the last one.
-    fn cut(&mut self) -> SnapshotSlice {
+    fn cut_chunk(&mut self) -> SnapshotSlice {
         let is_end = self.section.is_end();
         if self.out.len() < self.chunk_bytes && !is_end {
             return SnapshotSlice::More;

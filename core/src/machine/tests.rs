@@ -77,19 +77,19 @@ impl World {
     }
 
     /// A machine in a cluster at this level.
-    pub(super) fn at(level: Level, limits: Limits) -> Self {
-        let mut world = Self::unled(limits);
+    pub(super) fn at_level(level: Level, limits: Limits) -> Self {
+        let mut world = Self::without_leader(limits);
         world.lead(Fence::new(1 << 20), level);
         world
     }
 
     pub(super) fn with_limits(limits: Limits) -> Self {
-        let mut world = Self::unled(limits);
+        let mut world = Self::without_leader(limits);
         world.start(Fence::new(1 << 20));
         world
     }
 
-    fn unled(limits: Limits) -> Self {
+    fn without_leader(limits: Limits) -> Self {
         Self {
             machine: Machine::with_limits(limits),
             ms: 1000,
@@ -115,11 +115,11 @@ impl World {
 
     fn lead(&mut self, floor: Fence, level: Level) -> Vec<Event> {
         let note = log_codec::encode_start(floor, level);
-        let by = Ballot::opening(Epoch::new(1)).above(NodeId::new(2));
+        let by = Ballot::epoch_floor(Epoch::new(1)).next_for(NodeId::new(2));
         self.apply(&Entry::leader_start(by, self.stamp(), &note))
     }
 
-    pub(super) fn entry(&mut self, kind: EntryKind, commands: &[Bytes]) -> Vec<Event> {
+    pub(super) fn apply_entry(&mut self, kind: EntryKind, commands: &[Bytes]) -> Vec<Event> {
         self.apply(&Entry::new(kind, self.stamp(), commands))
     }
 
@@ -150,7 +150,7 @@ impl World {
         for (client, operation) in commands {
             encoded.push(self.encode(Validity::ALWAYS, *client, operation.clone()));
         }
-        self.entry(EntryKind::Batch, &encoded)
+        self.apply_entry(EntryKind::Batch, &encoded)
     }
 
     fn encode(&mut self, validity: Validity, client: RetryIdentity, operation: Operation) -> Bytes {
@@ -170,14 +170,14 @@ impl World {
     }
 
     /// Applies a command with this validity. Returns its answer.
-    pub(super) fn valid(
+    pub(super) fn execute_with_validity(
         &mut self,
         validity: Validity,
         client: RetryIdentity,
         operation: Operation,
     ) -> Answer {
         let command = self.encode(validity, client, operation);
-        let events = self.entry(EntryKind::Batch, &[command]);
+        let events = self.apply_entry(EntryKind::Batch, &[command]);
         match events.into_iter().next() {
             Some(Event::Answered { answer, .. }) => answer,
             other => panic!("{other:?}"),
@@ -185,7 +185,7 @@ impl World {
     }
 
     /// Applies one entry with this command. Returns its answer and all other events.
-    pub(super) fn told(
+    pub(super) fn execute_with_events(
         &mut self,
         client: RetryIdentity,
         operation: Operation,
@@ -202,20 +202,20 @@ impl World {
 
     /// Applies one entry with this command. Returns its answer, and checks that nothing else
     /// happens.
-    pub(super) fn ask(&mut self, client: RetryIdentity, operation: Operation) -> Answer {
-        let (answer, events) = self.told(client, operation);
+    pub(super) fn execute(&mut self, client: RetryIdentity, operation: Operation) -> Answer {
+        let (answer, events) = self.execute_with_events(client, operation);
         assert_eq!(events, [], "nothing but an answer");
         answer
     }
 
     /// Applies an empty entry `ms` later. Returns the events.
-    pub(super) fn pass(&mut self, ms: u64) -> Vec<Event> {
+    pub(super) fn advance(&mut self, ms: u64) -> Vec<Event> {
         self.ms += ms;
         self.batch(&[])
     }
 
     pub(super) fn granted(&mut self, client: RetryIdentity, operation: Operation) -> Granted {
-        match self.ask(client, operation) {
+        match self.execute(client, operation) {
             Answer::Granted(grant) => grant,
             other => panic!("{other:?}"),
         }
@@ -226,7 +226,7 @@ impl World {
         client: RetryIdentity,
         operation: Operation,
     ) -> (TicketId, u64) {
-        match self.ask(client, operation) {
+        match self.execute(client, operation) {
             Answer::Queued { ticket, position } => (ticket, position),
             other => panic!("{other:?}"),
         }
@@ -234,17 +234,17 @@ impl World {
 
     /// Opens a session whose claims may come from several threads.
     pub(super) fn session(&mut self, ttl_ms: u64, identifier: &'static str) -> SessionId {
-        self.session_of(ttl_ms, identifier, true)
+        self.session_with_threads(ttl_ms, identifier, true)
     }
 
-    pub(super) fn session_of(
+    pub(super) fn session_with_threads(
         &mut self,
         ttl_ms: u64,
         identifier: &'static str,
         threads: bool,
     ) -> SessionId {
         let identifier = Bytes::from_static(identifier.as_bytes());
-        match self.ask(
+        match self.execute(
             RetryIdentity::None,
             Operation::OpenSession {
                 ttl_ms,
@@ -277,7 +277,7 @@ pub(super) fn acquire(name: &str, mode: Mode, life: Lifetime, wait_ms: u64) -> O
 }
 
 /// The same claim with a lock delay of `delay_ms`.
-pub(super) fn delayed(delay_ms: u64, mut operation: Operation) -> Operation {
+pub(super) fn with_lock_delay(delay_ms: u64, mut operation: Operation) -> Operation {
     if let Operation::Acquire(acquire) = &mut operation {
         acquire.delay_ms = delay_ms;
     }
@@ -285,7 +285,7 @@ pub(super) fn delayed(delay_ms: u64, mut operation: Operation) -> Operation {
 }
 
 /// The same claim with this priority.
-pub(super) fn urgent(priority: u8, mut operation: Operation) -> Operation {
+pub(super) fn with_priority(priority: u8, mut operation: Operation) -> Operation {
     if let Operation::Acquire(acquire) = &mut operation {
         acquire.priority = priority;
     }
@@ -400,7 +400,7 @@ pub(super) fn held_by(fence: Fence, mode: Mode) -> Refusal {
 }
 
 /// The tickets that ended, with their answers.
-pub(super) fn ends(events: &[Event]) -> Vec<(TicketId, Answer)> {
+pub(super) fn ended_tickets(events: &[Event]) -> Vec<(TicketId, Answer)> {
     let ends = events.iter().filter_map(|event| match event {
         Event::Ended { ticket, answer } => Some((*ticket, answer.clone())),
         _ => None,
@@ -422,7 +422,7 @@ fn agreed_time_never_goes_back() {
     let stamp = world.machine.stamp();
     world.ms -= 500;
     assert_eq!(
-        world.ask(RetryIdentity::None, lease("a")),
+        world.execute(RetryIdentity::None, lease("a")),
         Answer::Refused(held_by(Fence::new((1 << 20) + 1), Exclusive))
     );
     assert_eq!(world.machine.stamp(), stamp);
@@ -431,18 +431,18 @@ fn agreed_time_never_goes_back() {
 #[test]
 fn a_command_that_cannot_be_read_changes_nothing_and_is_counted() {
     let mut world = World::new();
-    let events = world.entry(
+    let events = world.apply_entry(
         EntryKind::Batch,
         &[Bytes::from_static(b"\xff\xff"), Bytes::new()],
     );
     assert_eq!(events, []);
-    assert_eq!(world.machine.unreadable(), 2);
+    assert_eq!(world.machine.unreadable_commands(), 2);
 }
 
 #[test]
 fn a_command_out_of_bounds_is_answered_and_changes_nothing() {
     let mut world = World::new();
-    let answer = world.ask(
+    let answer = world.execute(
         RetryIdentity::None,
         acquire("a", Exclusive, Lifetime::Lease { ttl_ms: 1 }, 0),
     );
@@ -472,11 +472,11 @@ fn a_forwarded_command_is_applied_once() {
     });
     assert_eq!(
         world
-            .entry(EntryKind::Batch, &[command.clone(), command.clone()])
+            .apply_entry(EntryKind::Batch, &[command.clone(), command.clone()])
             .len(),
         1
     );
-    assert_eq!(world.entry(EntryKind::Batch, &[command]), []);
+    assert_eq!(world.apply_entry(EntryKind::Batch, &[command]), []);
     assert_eq!(world.machine.grants_len(), 1);
 }
 
@@ -484,8 +484,8 @@ fn a_forwarded_command_is_applied_once() {
 #[test]
 fn digests_see_the_log_and_not_the_tables() {
     let run = |detour: bool| {
-        let mut world = World::unled(Limits::default());
-        world.machine = Machine::seeded(Seed::new(u64::from(detour)));
+        let mut world = World::without_leader(Limits::default());
+        world.machine = Machine::with_seed(Seed::new(u64::from(detour)));
         world.start(Fence::new(1 << 20));
         let mut digests = Vec::new();
         let mut rng = Rng::new(Seed::new(7));
@@ -498,9 +498,13 @@ fn digests_see_the_log_and_not_the_tables() {
                     .insert(ZoneId::new(9), &rng.next().to_le_bytes());
             }
             let all: Vec<_> = world.machine.locks.iter().map(|(at, _)| at).collect();
-            all.into_iter()
-                .for_each(|at| world.machine.locks.tidy_up(at, &mut world.machine.queues));
-            assert!(world.machine.locks.peek(lock).is_none());
+            all.into_iter().for_each(|at| {
+                world
+                    .machine
+                    .locks
+                    .remove_if_unused(at, &mut world.machine.queues)
+            });
+            assert!(world.machine.locks.try_at(lock).is_none());
         }
         let mut rng = Rng::new(Seed::new(8));
         for step in 0..300 {
@@ -542,7 +546,7 @@ fn digests_tell_different_answers_to_one_log_apart() {
     let run = |limits| {
         let mut world = World::with_limits(limits);
         let mut answer = || {
-            let answer = world.ask(RetryIdentity::None, lease("a"));
+            let answer = world.execute(RetryIdentity::None, lease("a"));
             (
                 matches!(answer, Answer::Refused(Refusal::Held { .. })),
                 world.machine.digest(),
@@ -588,7 +592,7 @@ fn zones_do_not_meet() {
     let other = world.granted(RetryIdentity::None, lease("a"));
     assert_eq!(other.fence, fence, "fences are compared per key only");
     assert_eq!(other.zone, ZoneId::new(1));
-    world.ask(RetryIdentity::None, release("a", fence));
+    world.execute(RetryIdentity::None, release("a", fence));
     world.zone = 0;
     assert_eq!(world.inspect("a").holders.len(), 1);
 }

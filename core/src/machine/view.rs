@@ -1,10 +1,10 @@
 //! Views of the state that need no command.
 
-use super::lock::grant::millis;
+use super::lock::grant::millis_rounded_down;
 use super::lock::metadata::MetadataView;
 use super::store::queue_tree;
 use super::store::records::{Grant, Hold, Lock, LockMetadata, QueueEntry, Ticket};
-use super::{HolderSearches, Machine, u64_of};
+use super::{HolderSearches, Machine, len_to_u64};
 use crate::base::ids::{Fence, SessionId, TicketId, ZoneId};
 use crate::base::limits::{HOLDERS_SHOWN_MAX, WAITERS_SHOWN_MAX};
 use crate::base::time::ClusterTime;
@@ -118,25 +118,25 @@ pub struct TicketView {
 impl Machine {
     /// Whether this session exists and has not expired.
     pub fn has_session(&self, zone: ZoneId, session: SessionId) -> bool {
-        self.session_of(zone, session).is_some()
+        self.find_live_session(zone, session).is_some()
     }
 
     /// Whether a forwarded command was applied, or is too old to know.
-    pub fn has_done(&self, command_id: CommandId) -> bool {
+    pub fn is_command_applied(&self, command_id: CommandId) -> bool {
         self.command_ids
             .get(&command_id.node)
-            .is_some_and(|seen| seen.has(command_id))
+            .is_some_and(|seen| seen.contains(command_id))
     }
 
     /// Returns a waiting claim. `None` if it has ended or expired.
-    pub fn ticket(&self, zone: ZoneId, ticket: TicketId) -> Option<TicketView> {
+    pub fn ticket_view(&self, zone: ZoneId, ticket: TicketId) -> Option<TicketView> {
         let ticket = self.tickets.get(zone, &ticket)?;
         self.is_ticket_alive(ticket).then(|| TicketView {
-            parts: self.parts_wanted(ticket),
+            parts: self.requested_lock_set(ticket),
             session: ticket.session().map(|at| self.sessions.at(at).id),
             offered: ticket.offered,
             passed_over: ticket.is_passed_over(),
-            position: self.position(ticket),
+            position: self.ticket_position(ticket),
         })
     }
 
@@ -146,11 +146,13 @@ impl Machine {
     }
 
     /// What each zone uses, ordered by zone number.
-    pub fn used(&self) -> Vec<ZoneUsage> {
+    pub fn zone_usage(&self) -> Vec<ZoneUsage> {
         let used = |zone: &ZoneId| ZoneUsage {
-            locks: u64_of(self.grants.held_in(*zone) + self.queues.waiting_in(*zone)),
-            tickets: u64_of(self.queues.waiting_in(*zone)),
-            sessions: u64_of(self.sessions.open_in(*zone)),
+            locks: len_to_u64(
+                self.grants.held_count_in(*zone) + self.queues.waiting_count_in(*zone),
+            ),
+            tickets: len_to_u64(self.queues.waiting_count_in(*zone)),
+            sessions: len_to_u64(self.sessions.open_count_in(*zone)),
         };
         self.shared.zones().keys().map(used).collect()
     }
@@ -192,18 +194,18 @@ impl Machine {
 
     /// Returns one lock, with remaining times counted from `now`.
     pub(crate) fn lock_view(&self, zone: ZoneId, key: &Key, now: ClusterTime) -> LockView {
-        self.lock_view_after((zone, key), &HolderSearches::default(), now)
+        self.lock_view_with_searches((zone, key), &HolderSearches::default(), now)
     }
 
     /// The same after [`Self::skip_expired_holders`].
-    pub(crate) fn lock_view_after(
+    pub(crate) fn lock_view_with_searches(
         &self,
         (zone, key): (ZoneId, &Key),
         searches: &HolderSearches,
         now: ClusterTime,
     ) -> LockView {
-        let lock = self.locks.named(zone, key.as_bytes());
-        let view = lock.map(|at| self.view_of((at, key.clone()), searches, now));
+        let lock = self.locks.find(zone, key.as_bytes());
+        let view = lock.map(|at| self.build_lock_view((at, key.clone()), searches, now));
         let view = view.unwrap_or_else(|| LockView {
             key: key.clone(),
             holders: Vec::new(),
@@ -218,28 +220,28 @@ impl Machine {
     }
 
     /// The number of claims that wait for a lock.
-    pub(crate) fn waiting_for(&self, zone: ZoneId, key: &[u8]) -> u32 {
+    pub(crate) fn waiter_count(&self, zone: ZoneId, key: &[u8]) -> u32 {
         let lock = self.locks.get(zone, key);
         lock.map_or(0, |lock| self.queue_len(lock))
     }
 
     pub(super) fn queue_len(&self, lock: &Lock) -> u32 {
-        let root = self.queues.of(lock).and_then(|queue| queue.entries);
-        queue_tree::count(self.queues.entries(), root)
+        let root = self.queues.for_lock(lock).and_then(|queue| queue.entries);
+        queue_tree::subtree_len(self.queues.entries(), root)
     }
 
     /// The locks of a zone that are held or waited for, or have data or a gate, in the order of keys.
     /// This includes locks whose holders have expired but have not been removed yet. With
     /// `needs_data` it visits only those with data or a gate, which are usually far fewer.
-    pub(crate) fn stored_from<'a>(
+    pub(crate) fn stored_locks_from<'a>(
         &'a self,
         zone: ZoneId,
         from: Bound<&[u8]>,
         needs_data: bool,
     ) -> impl Iterator<Item = StoredLock<'a>> + use<'a> {
-        let locks = self.locks.listed(zone, from).map(|(_, lock)| lock);
+        let locks = self.locks.iter_from(zone, from).map(|(_, lock)| lock);
         let mut locks = locks.take_while(move |_| !needs_data).peekable();
-        let cards = self.metadata.listed(zone, from);
+        let cards = self.metadata.iter_from(zone, from);
         let mut written = cards.map(|(_, card)| &*card.key).peekable();
         core::iter::from_fn(move || {
             let next_written = written.peek().copied();
@@ -256,7 +258,7 @@ impl Machine {
     }
 
     /// One of those locks.
-    pub(crate) fn stored(&self, zone: ZoneId, key: &[u8]) -> Option<StoredLock<'_>> {
+    pub(crate) fn stored_lock(&self, zone: ZoneId, key: &[u8]) -> Option<StoredLock<'_>> {
         let lock = self.locks.get(zone, key);
         let written = || self.metadata.get(zone, key).map(|card| &*card.key);
         Some(StoredLock {
@@ -269,10 +271,9 @@ impl Machine {
 
     /// Whether a lock has a live claim or a lock delay, or too many expired claims to tell.
     fn is_in_use(&self, lock: &Lock) -> bool {
-        let holders = self
-            .grants
-            .holders(lock)
-            .map(|(grant, _)| self.is_alive(grant) || self.delay_left(grant, self.stamp).is_some());
+        let holders = self.grants.holders(lock).map(|(grant, _)| {
+            self.is_grant_alive(grant) || self.lock_delay_left(grant, self.stamp).is_some()
+        });
         let waiters = self.waiters(lock);
         let waiters = waiters.map(|(ticket, _)| self.is_ticket_alive(ticket));
         let mut claims = holders.chain(waiters).enumerate();
@@ -292,18 +293,24 @@ impl Machine {
             mode: self.locks.mode_of(lock, hold.packed_mode),
             fence: grant.fence,
             session: grant.session().map(|at| self.sessions.at(at).id),
-            held_ms: millis(now.since(grant.since)),
-            remaining_ms: self.end_of(grant).map(|end| millis(end.since(now))),
-            revoked_ms: grant.revoked_until().map(|end| millis(end.since(now))),
+            held_ms: millis_rounded_down(now.since(grant.since)),
+            remaining_ms: self
+                .grant_end_time(grant)
+                .map(|end| millis_rounded_down(end.since(now))),
+            revoked_ms: grant
+                .revoked_until()
+                .map(|end| millis_rounded_down(end.since(now))),
             entered: grant.entered.into(),
-            others: self.others(lock, grant),
+            others: self.other_keys_of_grant(lock, grant),
         }
     }
 
     /// The other locks that `grant` holds besides `lock`, in order. Clients of the first release cannot
     /// read keys with reserved pairs, so those are only shown with another such key.
-    fn others(&self, lock: &Lock, grant: &Grant) -> Vec<Key> {
-        let others = self.locks_held(grant).filter(|key| **key != *lock.key);
+    fn other_keys_of_grant(&self, lock: &Lock, grant: &Grant) -> Vec<Key> {
+        let others = self
+            .visible_keys_held(grant)
+            .filter(|key| **key != *lock.key);
         let others = others.filter(|key| !is_reserved(key) || is_reserved(&lock.key));
         others.map(Key::copied).collect()
     }
@@ -320,12 +327,12 @@ impl Machine {
             holder: Bytes::copy_from_slice(self.waiter_name(ticket)),
             mode: self.locks.mode_of(lock, entry.packed_mode),
             ticket: ticket.id,
-            waiting_ms: millis(now.since(ticket.since)),
+            waiting_ms: millis_rounded_down(now.since(ticket.since)),
             priority: ticket.priority(),
         }
     }
 
-    fn view_of(
+    fn build_lock_view(
         &self,
         (at, key): (Ref<Lock>, Key),
         searches: &HolderSearches,
@@ -338,8 +345,8 @@ impl Machine {
         // Only the first grants are searched. A lost one behind many holders would take too long to
         // find.
         let delays = self.grants.holders(lock).take(HOLDERS_SHOWN_MAX);
-        let delays = delays.filter(|(grant, _)| self.delay_left(grant, now).is_some());
-        let delays = delays.map(|(grant, hold)| self.blocker(grant, hold, now));
+        let delays = delays.filter(|(grant, _)| self.lock_delay_left(grant, now).is_some());
+        let delays = delays.map(|(grant, hold)| self.hold_as_blocker(grant, hold, now));
         let waiters = self.waiters(lock);
         let waiters = waiters.take(WAITERS_SHOWN_MAX + EXPIRED_SKIPPED_MAX);
         let waiters = waiters.filter(|(ticket, _)| self.is_ticket_alive(ticket));
@@ -373,7 +380,7 @@ impl<'a> StoredLock<'a> {
     /// Whether it is held or waited for, or has data or a gate.
     pub(crate) fn is_known(&self) -> bool {
         let is_in_use = |lock| self.machine.is_in_use(lock);
-        self.lock.is_none_or(is_in_use) || self.card().is_some()
+        self.lock.is_none_or(is_in_use) || self.metadata().is_some()
     }
 
     /// Whether it may have several holders.
@@ -382,21 +389,21 @@ impl<'a> StoredLock<'a> {
     }
 
     /// The number of claims that wait for it.
-    pub(crate) fn waiting(&self) -> u32 {
+    pub(crate) fn waiter_count(&self) -> u32 {
         self.lock.map_or(0, |lock| self.machine.queue_len(lock))
     }
 
     /// Its labels, in canonical form.
     pub(crate) fn labels(&self) -> &'a [u8] {
-        self.card().map_or(&[], |card| &card.labels)
+        self.metadata().map_or(&[], |card| &card.labels)
     }
 
     /// Its taints, in canonical form.
     pub(crate) fn taints(&self) -> &'a [u8] {
-        self.card().map_or(&[], |card| &card.taints)
+        self.metadata().map_or(&[], |card| &card.taints)
     }
 
-    fn card(&self) -> Option<&'a LockMetadata> {
+    fn metadata(&self) -> Option<&'a LockMetadata> {
         self.machine.metadata.get(self.zone, self.key)
     }
 }

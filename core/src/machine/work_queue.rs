@@ -14,7 +14,7 @@ use crate::base::level::Level;
 use crate::base::time::ClusterTime;
 use crate::collections::table::Ref;
 use crate::config::Access;
-use crate::machine::lock::grant::millis;
+use crate::machine::lock::grant::millis_rounded_down;
 use crate::protocol::answer::{Answer, Event, Refusal, Table as Limited};
 use crate::protocol::command::Operation;
 use crate::protocol::key::{Key, KeyKind};
@@ -56,7 +56,7 @@ pub(super) struct PushFields<'a> {
 }
 
 impl<'a> PushFields<'a> {
-    pub(super) fn of(push: &'a Operation) -> Self {
+    pub(super) fn from_operation(push: &'a Operation) -> Self {
         let &Operation::Push {
             ref channel,
             ref data,
@@ -99,12 +99,12 @@ impl Machine {
             ),
         };
         let new = Item {
-            id: ItemId::new(origin.packed()),
+            id: ItemId::new(origin.to_u64()),
             zone,
             channel: push.channel.clone(),
             data: Bytes::copy_from_slice(push.data),
             since: self.stamp,
-            turn: origin.packed(),
+            turn: origin.to_u64(),
             resumed: 0,
             marks: SearchMarks::default(),
             state,
@@ -116,15 +116,15 @@ impl Machine {
             is_replaced: false,
             failure: None,
         };
-        let last = || self.items.last_of(zone, push.channel.as_bytes());
+        let last = || self.items.last_in_channel(zone, push.channel.as_bytes());
         let last = push.replace.then(last).flatten();
         let old = last.map(|at| self.items.at(at));
-        self.check_room(&new, old.filter(|old| old.state != ItemState::Taken))?;
+        self.check_item_quota(&new, old.filter(|old| old.state != ItemState::Taken))?;
         Ok((new, last))
     }
 
     /// Refuses an item that would exceed a bound if it took the place of `old`.
-    fn check_room(&self, new: &Item, old: Option<&Item>) -> Result<(), Refusal> {
+    fn check_item_quota(&self, new: &Item, old: Option<&Item>) -> Result<(), Refusal> {
         let queue = self.items.queue(new.zone, new.channel.queue());
         let counts = queue.map(|queue| queue.counts()).unwrap_or_default();
         let more = new.size().saturating_sub(old.map_or(0, Item::size));
@@ -141,7 +141,7 @@ impl Machine {
     }
 
     /// Adds an item to the end of its channel, or updates the last one.
-    pub(super) fn push(
+    pub(super) fn push_item(
         &mut self,
         (origin, zone): (LogPosition, ZoneId),
         push: PushFields<'_>,
@@ -150,11 +150,11 @@ impl Machine {
         let (new, last) = self.plan_push((origin, zone), push)?;
         let (at, replaced) = match last {
             Some(at) if self.items.at(at).state != ItemState::Taken => {
-                self.items.change(at, |old| old.update(new, self.level));
+                self.items.update(at, |old| old.update(new, self.level));
                 (at, true)
             }
             Some(taken) => {
-                self.items.change(taken, |old| old.is_replaced = true);
+                self.items.update(taken, |old| old.is_replaced = true);
                 (self.items.insert(new), false)
             }
             None => (self.items.insert(new), false),
@@ -174,16 +174,16 @@ impl Machine {
         if self.items.len() == 0 {
             return None;
         }
-        let mut keys = self.locks_held(grant);
+        let mut keys = self.visible_keys_held(grant);
         let channel = keys.find(|key| KeyKind::of(key) == KeyKind::Channel)?;
-        self.items.first_of(grant.zone, channel)
+        self.items.first_in_channel(grant.zone, channel)
     }
 
     /// Gives a new grant the first item of its channel, if it holds one.
     pub(super) fn begin_attempt(&mut self, grant: Ref<Grant>) {
         if let Some(at) = self.first_item_for(self.grants.at(grant)) {
-            self.items.change(at, |item| {
-                item.become_untimed(ItemState::Taken);
+            self.items.update(at, |item| {
+                item.set_untimed_state(ItemState::Taken);
                 item.attempts = item.attempts.saturating_add(1);
             });
         }
@@ -192,17 +192,17 @@ impl Machine {
     /// Puts back the item of a grant that ends, if it has one. A mere release counts as no attempt:
     /// servers and clients release grants of which no worker has heard. Returns the time until the
     /// channel's next attempt, or `None` if the item has failed for good.
-    pub(super) fn put_back(&mut self, grant: Ref<Grant>, has_failed: bool) -> Option<Duration> {
+    pub(super) fn return_item(&mut self, grant: Ref<Grant>, has_failed: bool) -> Option<Duration> {
         let (at, now) = (self.item_of(self.grants.at(grant))?, self.stamp);
         if self.items.at(at).is_replaced {
             self.items.remove(at);
             return Some(Duration::ZERO);
         }
-        self.items.change(at, |item| {
+        self.items.update(at, |item| {
             if has_failed {
                 item.fail(now);
             } else {
-                item.become_untimed(ItemState::Waiting);
+                item.set_untimed_state(ItemState::Waiting);
                 item.attempts = item.attempts.saturating_sub(1);
             }
         });
@@ -211,7 +211,7 @@ impl Machine {
     }
 
     /// Stores why the attempt of a grant failed, if it has an item.
-    pub(super) fn note_failure(&mut self, grant: Ref<Grant>, report: FailureReport<'_>) {
+    pub(super) fn record_item_failure(&mut self, grant: Ref<Grant>, report: FailureReport<'_>) {
         let grant = self.grants.at(grant);
         if self.level >= Level::SENDER_TIME
             && let Some(at) = self.item_of(grant)
@@ -219,74 +219,75 @@ impl Machine {
             let worker = self.holder_name(grant);
             let failure = ItemFailure::new(worker, report.exit_status, report.reason);
             let failure = Some(Box::new(failure));
-            self.items.change(at, |item| item.failure = failure);
+            self.items.update(at, |item| item.failure = failure);
         }
     }
 
     /// The grant that a worker reports on, and its item.
-    pub(super) fn plan_report(
+    pub(super) fn plan_item_report(
         &self,
         (zone, key, fence): (ZoneId, &Key, Fence),
     ) -> Result<(Ref<Grant>, Ref<Item>), Refusal> {
-        let grant = self.living_grant(zone, key, fence)?;
+        let grant = self.require_live_grant(zone, key, fence)?;
         let item = self.item_of(self.grants.at(grant));
         Ok((grant, item.ok_or(Refusal::NoSuchItem)?))
     }
 
     /// Ends an attempt by the report of its worker, and releases the channel. Without a `failure`, the
     /// item is done.
-    pub(super) fn report(
+    pub(super) fn report_item(
         &mut self,
         (zone, key, fence): (ZoneId, &Key, Fence),
         failure: Option<FailureReport<'_>>,
         events: &mut Vec<Event>,
     ) -> Result<Answer, Refusal> {
-        let (grant, at) = self.plan_report((zone, key, fence))?;
+        let (grant, at) = self.plan_item_report((zone, key, fence))?;
         let item = self.items.at(at).id;
         let answer = if let Some(failure) = failure {
-            self.note_failure(grant, failure);
-            let retry_ms = self.put_back(grant, true).map(millis);
+            self.record_item_failure(grant, failure);
+            let retry_ms = self.return_item(grant, true).map(millis_rounded_down);
             Answer::AttemptFailed { item, retry_ms }
         } else {
             self.items.remove(at);
             Answer::Completed { item }
         };
-        self.tell_no_more(grant);
+        self.remove_from_taken_list(grant);
         let failure = failure.filter(|_| self.level >= Level::SENDER_TIME);
         let cause = failure.map(FailureReport::cause);
-        self.note_grant(grant, LockEventKind::Released, cause.as_ref());
-        self.end(grant, events);
-        self.budget.allow_one();
-        self.wake(false, events);
+        self.record_grant_event(grant, LockEventKind::Released, cause.as_ref());
+        self.end_grant(grant, events);
+        self.budget.allow_one_key();
+        self.serve_marked_locks(false, events);
         Ok(answer)
     }
 
-    /// Ends the timed state of an item. The caller must then call [`Self::wake`].
-    pub(super) fn item_due(&mut self, at: Ref<Item>) {
+    /// Ends the timed state of an item. The caller must then call [`Self::serve_marked_locks`].
+    pub(super) fn on_item_due(&mut self, at: Ref<Item>) {
         let item = self.items.at(at);
         if item.state == ItemState::Failed {
             return self.items.remove(at);
         }
         let (zone, channel) = (item.zone, item.channel.clone());
-        let turn = LogPosition::after(self.applied).packed();
-        self.items.change(at, |item| item.resume(turn, self.level));
+        let turn = LogPosition::first_after(self.applied).to_u64();
+        self.items.update(at, |item| item.resume(turn, self.level));
         self.mark_workers_of(zone, channel.as_bytes());
     }
 
     /// An item that an operator may retry or drop: one that no worker has, or is being offered.
-    pub(super) fn idle_item(
+    pub(super) fn require_idle_item(
         &self,
         zone: ZoneId,
         queue: &Key,
         id: ItemId,
     ) -> Result<Ref<Item>, Refusal> {
-        let found = self.items.named(zone, &id);
+        let found = self.items.find(zone, &id);
         let found = found.filter(|at| self.items.at(*at).channel.queue() == queue.queue());
         let at = found.ok_or(Refusal::NoSuchItem)?;
         let channel = self.items.at(at).channel.as_bytes();
         let lock = self.locks.get(zone, channel);
-        let is_offered = lock.is_some_and(|it| self.queues.of(it).is_some_and(|it| it.offered > 0));
-        let is_next = is_offered && self.items.first_of(zone, channel) == Some(at);
+        let is_offered =
+            lock.is_some_and(|it| self.queues.for_lock(it).is_some_and(|it| it.offered > 0));
+        let is_next = is_offered && self.items.first_in_channel(zone, channel) == Some(at);
         if is_next || self.items.at(at).state == ItemState::Taken {
             return Err(Refusal::ItemTaken);
         }
@@ -294,13 +295,13 @@ impl Machine {
     }
 
     /// An item that has used up its attempts.
-    pub(super) fn failed_item(
+    pub(super) fn require_failed_item(
         &self,
         zone: ZoneId,
         queue: &Key,
         id: ItemId,
     ) -> Result<Ref<Item>, Refusal> {
-        let at = self.idle_item(zone, queue, id)?;
+        let at = self.require_idle_item(zone, queue, id)?;
         let has_failed = self.items.at(at).state == ItemState::Failed;
         has_failed.then_some(at).ok_or(Refusal::NoSuchItem)
     }
@@ -312,9 +313,9 @@ impl Machine {
         (queue, item): (&Key, ItemId),
         events: &mut Vec<Event>,
     ) -> Result<Answer, Refusal> {
-        let at = self.idle_item(zone, queue, item)?;
-        self.items.change(at, |item| {
-            item.resume(origin.packed(), self.level);
+        let at = self.require_idle_item(zone, queue, item)?;
+        self.items.update(at, |item| {
+            item.resume(origin.to_u64(), self.level);
             item.attempts = 0;
         });
         self.serve_workers_of(zone, &self.items.at(at).channel.clone(), events);
@@ -328,7 +329,7 @@ impl Machine {
         (queue, item): (&Key, ItemId),
         events: &mut Vec<Event>,
     ) -> Result<Answer, Refusal> {
-        self.failed_item(zone, queue, item)?;
+        self.require_failed_item(zone, queue, item)?;
         self.drop_item(zone, (queue, item), events)
     }
 
@@ -339,7 +340,7 @@ impl Machine {
         (queue, item): (&Key, ItemId),
         events: &mut Vec<Event>,
     ) -> Result<Answer, Refusal> {
-        let at = self.idle_item(zone, queue, item)?;
+        let at = self.require_idle_item(zone, queue, item)?;
         let channel = self.items.at(at).channel.clone();
         self.items.remove(at);
         self.serve_workers_of(zone, &channel, events);

@@ -2,8 +2,8 @@
 
 use super::Node;
 use super::output::{Failure, HaltReason, OperatorEvent, Output, Reply};
-use super::pending::{AbandonedTicket, ProposedCommand, ReplyTo, comes_back};
-use super::rights::leave_out_others;
+use super::pending::{AbandonedTicket, ProposedCommand, ReplyTo, is_client_returning};
+use super::rights::redact_refusal;
 use crate::base::ids::{Slot, Tag, TicketId, ZoneId};
 use crate::base::level::Level;
 use crate::entry::Entry;
@@ -18,40 +18,41 @@ pub(super) mod budget;
 pub(super) mod digests;
 
 /// The number of the request by which a server reports a claim that waited.
-const WAITED: u64 = 0;
+const QUEUED_CLAIM_REQUEST: u64 = 0;
 
 impl Node {
     /// Answers the callers that wait for entries which were applied since `before`.
-    pub(super) fn tell_applied(&mut self, before: Slot) {
+    pub(super) fn notify_after_apply(&mut self, before: Slot) {
         if self.machine.applied() != before && self.machine.unknown_level().is_none() {
-            self.hear_applied();
+            self.notify_replica_applied();
             self.answer_reads();
-            self.tell_watchers();
+            self.notify_watchers();
         }
     }
 
     /// Tells the replica the latest agreed time and the last leader. It passes them on to
     /// candidates.
-    pub(super) fn hear_applied(&mut self) {
-        let (stamp, started) = (self.machine.stamp(), self.machine.started());
-        self.replica.hear_applied(stamp, started);
+    pub(super) fn notify_replica_applied(&mut self) {
+        let (stamp, started) = (self.machine.stamp(), self.machine.last_leader_start());
+        self.replica.on_applied(stamp, started);
     }
 
     /// Announces a new configuration, whether it came by the log or by a snapshot.
-    pub(super) fn announce(&mut self) {
-        let (shared, known) = (self.machine.shared(), self.config.shared());
+    pub(super) fn announce_config(&mut self) {
+        let (shared, known) = (self.machine.shared_config(), self.config.shared());
         // A server that has just joined knows the members from a newer configuration than its log
         // has reached.
-        let is_newer = shared.mark().change > known.mark().change;
-        let is_same = shared.mark() == known.mark() && shared.leaving() != known.leaving();
+        let is_newer = shared.version().change > known.version().change;
+        let is_same = shared.version() == known.version()
+            && shared.leaving_members() != known.leaving_members();
         if is_newer || is_same {
-            self.replica.learn_shared(shared.clone());
+            self.replica.update_shared_config(shared.clone());
         } else if self.replica.config().epoch() == self.config.epoch() {
             return;
         }
         if self.replica.config().epoch() != self.config.epoch() {
             let membership = self.replica.config().membership().clone();
-            self.report(OperatorEvent::Epoch { membership });
+            self.report_event(OperatorEvent::Epoch { membership });
         }
         self.config = self.replica.config().clone();
         self.out.push(Output::Configured {
@@ -68,7 +69,7 @@ impl Node {
         let (me, membership) = (self.config.me(), self.config.membership());
         // A server that leaves the cluster does not need to change its role.
         let is_member = self.config.shared().member(me).is_some();
-        let is_right = StateScope::of(membership, me) == self.machine.form();
+        let is_right = StateScope::for_node(membership, me) == self.machine.scope();
         if is_member && !is_right && !self.halted {
             let epoch = membership.epoch();
             self.halt(HaltReason::Role { epoch });
@@ -78,37 +79,37 @@ impl Node {
     /// Stops a server that was removed from the cluster, once the others no longer need its data
     /// (rule 30).
     fn halt_if_removed(&mut self) {
-        let (me, shared) = (self.config.me(), self.machine.shared());
-        let mut known = shared.members().iter().chain(shared.leaving());
-        let was_member = me <= shared.node_last();
+        let (me, shared) = (self.config.me(), self.machine.shared_config());
+        let mut known = shared.members().iter().chain(shared.leaving_members());
+        let was_member = me <= shared.highest_node_id();
         if was_member && !known.any(|member| member.node == me) {
-            let change = shared.mark().change;
+            let change = shared.version().change;
             self.halt(HaltReason::Removed { change });
         }
     }
 
-    pub(super) fn apply(&mut self, slot: Slot, entry: &Entry) {
+    pub(super) fn apply_entry(&mut self, slot: Slot, entry: &Entry) {
         let mut events = Vec::with_capacity(entry.commands().count());
-        let change = self.machine.shared().mark().change;
+        let change = self.machine.shared_config().version().change;
         self.entry_times
             .record(self.machine.applied(), self.machine.stamp());
         self.machine.apply(slot, entry, &mut events);
         if let Some(level) = self.machine.unknown_level() {
             return self.halt(HaltReason::UnknownLevel { level });
         }
-        if self.replica.has_made(slot) {
-            let ended = self.machine.ended().iter().copied();
+        if self.replica.is_proposer_of(slot) {
+            let ended = self.machine.ended_grants().iter().copied();
             self.out
                 .extend(ended.map(|ended| Output::Event(OperatorEvent::Ended(ended))));
         }
         self.open_snapshot_if_due();
-        self.note_digest();
-        let has_new_rights = self.machine.has_new_rights(change);
+        self.record_digest();
+        let has_new_rights = self.machine.has_rights_changed_since(change);
         if has_new_rights || self.is_reauthorizing() {
-            self.doubt_timeouts(&events);
+            self.retry_timed_out_waits(&events);
         }
         for event in events {
-            self.tell(slot, event);
+            self.on_machine_event(slot, event);
         }
         if has_new_rights {
             self.reauthorize_waiters();
@@ -117,42 +118,42 @@ impl Node {
 
     /// Handles one event of an applied entry. Every server sees every event, and answers its own
     /// callers.
-    fn tell(&mut self, slot: Slot, event: Event) {
+    fn on_machine_event(&mut self, slot: Slot, event: Event) {
         match event {
             Event::Answered { command_id, answer } => {
-                self.hear_own(command_id);
-                if let Some(waiting) = self.pending.answered(command_id) {
-                    self.answer(slot, command_id, &waiting, answer);
+                self.on_local_command_applied(command_id);
+                if let Some(waiting) = self.pending.take_answered(command_id) {
+                    self.on_command_answered(slot, command_id, &waiting, answer);
                 }
             }
             Event::Offered { ticket } | Event::PassedOver { ticket } => {
                 // The caller is still connected: the ticket becomes a grant, or returns to its
                 // position in the queue (rule 32).
                 if let Some(zone) = self.pending.zone_of_waiter(ticket) {
-                    self.order(zone, Operation::Confirm { ticket });
+                    self.propose_internal(zone, Operation::Confirm { ticket });
                 }
             }
-            Event::Ended { ticket, answer } => self.tell_end(slot, ticket, &answer),
+            Event::Ended { ticket, answer } => self.on_ticket_ended(slot, ticket, &answer),
             Event::Lost {
                 keys,
                 fence,
                 loss: Loss::Forced(cause),
                 ..
-            } => self.report(OperatorEvent::Forced { keys, fence, cause }),
+            } => self.report_event(OperatorEvent::Forced { keys, fence, cause }),
             Event::Revoked {
                 keys,
                 fence,
                 until,
                 cause,
                 ..
-            } => self.report(OperatorEvent::Revoked {
+            } => self.report_event(OperatorEvent::Revoked {
                 keys,
                 fence,
                 left: until.since(self.machine.stamp()),
                 cause,
             }),
             Event::SessionKilled { session, cause } => {
-                self.report(OperatorEvent::Killed { session, cause });
+                self.report_event(OperatorEvent::Killed { session, cause });
             }
             Event::Lost {
                 loss: Loss::Expired | Loss::Killed,
@@ -165,9 +166,9 @@ impl Node {
     /// Answers the callers of a claim that no longer waits. A caller that lost its right to the
     /// locks meanwhile gets no grant. A caller that converts a grant is always answered: its old
     /// token is void, and it needs the new one to release the lock.
-    fn tell_end(&mut self, slot: Slot, ticket: TicketId, answer: &Answer) {
-        let waiters = self.pending.ended(ticket);
-        let abandoned = self.pending.was_abandoned(ticket);
+    fn on_ticket_ended(&mut self, slot: Slot, ticket: TicketId, answer: &Answer) {
+        let waiters = self.pending.take_ticket_waiters(ticket);
+        let abandoned = self.pending.take_abandoned(ticket);
         let granted = if let Answer::Granted(grant) = answer {
             Some(grant)
         } else {
@@ -175,7 +176,7 @@ impl Node {
         };
         // A server that leaves the cluster loses its clients, and each may ask another one.
         let is_left = *answer == Answer::Refused(Refusal::Cancelled)
-            && !self.machine.shared().takes_clients(self.config.me());
+            && !self.machine.shared_config().takes_clients(self.config.me());
         // The last caller may have disconnected between the confirm and this event. Then no client
         // knows of the grant.
         let mut unheard = abandoned.filter(|_| waiters.tags.is_empty());
@@ -185,14 +186,15 @@ impl Node {
         for (tag, (client, identity)) in waiters.tags {
             let found = granted.filter(|_| !waiters.converts);
             let found = found.map(|grant| LockOwnerRef::Grant(grant.fence));
-            let barred = found.and_then(|found| self.why_barred((&identity, waiters.zone), found));
+            let barred =
+                found.and_then(|found| self.recheck_rights((&identity, waiters.zone), found));
             // A refusal says that nothing was changed, and only an anonymous grant is released at once.
             let barred = barred.map(|why| match client {
                 RetryIdentity::None => why,
                 RetryIdentity::Key(_) | RetryIdentity::Session { .. } => Failure::Unknown,
             });
             if let Some(why) = barred.or(is_left.then_some(Failure::Unknown)) {
-                self.fail(tag, why);
+                self.reply_failure(tag, why);
                 // Another server may have told the client.
                 unheard = Some(client);
             } else {
@@ -203,17 +205,17 @@ impl Node {
                     } else {
                         RetryIdentity::None
                     },
-                    WAITED,
+                    QUEUED_CLAIM_REQUEST,
                 );
-                self.say((slot, waiters.zone), tag, asked, answer.clone());
+                self.reply_decided((slot, waiters.zone), tag, asked, answer.clone());
             }
         }
         if let (Some(client), Some(grant), false) = (unheard, granted, is_heard) {
-            self.give_back(client, grant, WAITED);
+            self.release_undelivered(client, grant, QUEUED_CLAIM_REQUEST);
         }
     }
 
-    fn answer(
+    fn on_command_answered(
         &mut self,
         slot: Slot,
         command_id: CommandId,
@@ -222,67 +224,72 @@ impl Node {
     ) {
         let caller = &waiting.caller;
         if let (false, Answer::Queued { ticket, .. }) = (caller.is_request, &answer) {
-            self.dismiss_overtaken(caller.zone, *ticket, caller.tag);
+            self.dismiss_overtaken_callers(caller.zone, *ticket, caller.tag);
         }
         let Some(tag) = caller.tag else {
-            return self.undo(caller, command_id.seq, &answer);
+            return self.on_answer_without_caller(caller, command_id.seq, &answer);
         };
         let asked = (caller.client, command_id.seq);
         if !caller.is_request {
             // The caller of a waiting claim leaves with this answer.
-            self.pending.let_go(tag);
-            return self.say((slot, caller.zone), tag, asked, answer);
+            self.pending.remove_waiter(tag);
+            return self.reply_decided((slot, caller.zone), tag, asked, answer);
         }
         if answer == Answer::Refused(Refusal::Outdated) {
-            return self.ask_again(tag, waiting);
+            return self.repropose_late_command(tag, waiting);
         }
         if let Answer::Refused(refusal) = &mut answer {
-            leave_out_others(refusal, &self.sight((&caller.identity, caller.zone)));
+            redact_refusal(
+                refusal,
+                &self.visible_locks((&caller.identity, caller.zone)),
+            );
         }
-        self.attach(caller.zone, tag, &answer);
+        self.attach_session(caller.zone, tag, &answer);
         if let Answer::Queued { ticket, .. } | Answer::Offered { ticket } = &answer {
-            self.pending.wait(*ticket, tag, caller, command_id.seq);
+            self.pending
+                .add_waiter(*ticket, tag, caller, command_id.seq);
         }
         if let Answer::Offered { ticket } = answer {
-            self.order(caller.zone, Operation::Confirm { ticket });
+            self.propose_internal(caller.zone, Operation::Confirm { ticket });
         } else {
-            self.say((slot, caller.zone), tag, asked, answer);
+            self.reply_decided((slot, caller.zone), tag, asked, answer);
         }
     }
 
     /// Tells the callers of a claim to ask again if the log does not know of them. That happens when
     /// a later copy of their request overtook them, and its caller left: the report of that covers
     /// all earlier requests. The claim keeps its position.
-    fn dismiss_overtaken(&mut self, zone: ZoneId, ticket: TicketId, leaving: Option<Tag>) {
+    fn dismiss_overtaken_callers(&mut self, zone: ZoneId, ticket: TicketId, leaving: Option<Tag>) {
         if self.machine.lacks_caller_at(zone, ticket, self.config.me()) {
-            let mut tags = self.pending.staying(ticket);
+            let mut tags = self.pending.remaining_waiters(ticket);
             tags.retain(|tag| Some(*tag) != leaving);
-            tags.iter().for_each(|tag| self.pending.let_go(*tag));
-            self.say_unknown(tags);
+            tags.iter().for_each(|tag| self.pending.remove_waiter(*tag));
+            self.reply_outcome_unknown(tags);
         }
     }
 
     /// Handles the answer to a request whose caller has disconnected, and takes back what is of no
     /// use without the caller. A converted grant is kept: it replaces the one that the client held,
     /// and lasts as long as that would have.
-    fn undo(&mut self, caller: &ReplyTo, number: u64, answer: &Answer) {
+    fn on_answer_without_caller(&mut self, caller: &ReplyTo, number: u64, answer: &Answer) {
         if !caller.is_request {
             return;
         }
         self.detach_if_gone(caller.zone, answer);
-        let comes_back = comes_back(caller.client, caller.returns);
+        let comes_back = is_client_returning(caller.client, caller.returns);
         if let Answer::Granted(grant) = answer {
             if !caller.converts && !comes_back {
-                self.give_back(caller.client, grant, number);
+                self.release_undelivered(caller.client, grant, number);
             }
         } else if let Answer::Queued { ticket, .. } | Answer::Offered { ticket } = answer {
             // Another caller of this server may wait for the same claim.
-            self.pending.hear_late(*ticket, number);
+            self.pending.record_late_request(*ticket, number);
             if self.pending.zone_of_waiter(*ticket).is_some() {
                 return;
             }
             if !caller.converts && !comes_back {
-                self.pending.abandon((caller.zone, *ticket), caller.client);
+                self.pending
+                    .mark_abandoned((caller.zone, *ticket), caller.client);
             }
             let abandoned = AbandonedTicket {
                 zone: caller.zone,
@@ -290,12 +297,12 @@ impl Node {
                 last: number,
                 client: caller.client,
             };
-            self.desert(abandoned, caller.returns);
+            self.report_abandoned_ticket(abandoned, caller.returns);
         }
     }
 
     /// Answers a caller. `asked` is its client with the number of its request.
-    fn say(
+    fn reply_decided(
         &mut self,
         (slot, zone): (Slot, ZoneId),
         tag: Tag,
@@ -306,16 +313,19 @@ impl Node {
         if let Answer::Granted(grant) = &answer
             && grant.key().kind() == KeyKind::Channel
         {
-            item = self.machine.item_taken(zone, grant.fence).map(Box::new);
+            item = self
+                .machine
+                .item_view_by_fence(zone, grant.fence)
+                .map(Box::new);
             if item.is_none() {
                 answer = Answer::Refused(Refusal::Over); // a later command of the entry ended it
             }
         }
         if let Answer::Granted(grant) = &answer {
-            token = Some(self.proofs.of_grant(grant));
-            unheard = self.unheard(asked, grant);
+            token = Some(self.proofs.grant_token(grant));
+            unheard = self.undelivered_report(asked, grant);
         } else if let Answer::SessionOpened { session, .. } = &answer {
-            token = Some(self.proofs.of_session(zone, *session));
+            token = Some(self.proofs.session_secret(zone, *session));
         }
         let reply = Reply::Decided {
             answer,
@@ -329,7 +339,7 @@ impl Node {
 
     /// What to report if a client does not get the answer with this grant. Only a grant without a
     /// timeout needs it, because that would otherwise never end.
-    fn unheard(
+    fn undelivered_report(
         &self,
         (client, request): (RetryIdentity, u64),
         grant: &Grant,
@@ -345,7 +355,7 @@ impl Node {
 
     /// Handles a grant for which this server has no caller. Without a key or session no client can
     /// ask for the grant again, so it is released.
-    fn give_back(&mut self, client: RetryIdentity, grant: &Grant, request: u64) {
+    fn release_undelivered(&mut self, client: RetryIdentity, grant: &Grant, request: u64) {
         let operation = if client == RetryIdentity::None {
             Some(Operation::Release {
                 key: grant.key().clone(),
@@ -353,57 +363,70 @@ impl Node {
                 all: true,
             })
         } else {
-            let unheard = self.unheard((client, request), grant);
+            let unheard = self.undelivered_report((client, request), grant);
             unheard.map(Operation::Unheard)
         };
         if let Some(operation) = operation {
-            self.order(grant.zone, operation);
+            self.propose_internal(grant.zone, operation);
         }
     }
 
     /// A caller disconnected. If it `returns`, it gets one more answer once the log knows: from
     /// then on its claim does not depend on this server. Until then it still waits here, and may get
     /// the lock.
-    pub(super) fn gone(&mut self, tag: Tag, returns: bool) {
-        self.reads.gone(tag);
-        self.watches.gone(tag);
-        self.backups.gone(tag);
-        self.checked_sessions.gone(tag);
-        let Some(abandoned) = self.pending.gone(tag, returns) else {
+    pub(super) fn on_caller_disconnected(&mut self, tag: Tag, returns: bool) {
+        self.reads.remove_caller(tag);
+        self.watches.remove(tag);
+        self.backups.remove_caller(tag);
+        self.checked_sessions.remove_caller(tag);
+        let Some(abandoned) = self.pending.on_caller_disconnected(tag, returns) else {
             return;
         };
         if !returns {
-            return self.report_abandoned(abandoned);
+            return self.queue_abandoned_report(abandoned);
         }
         let AbandonedTicket { zone, ticket, .. } = abandoned;
-        let is_ordered = self.desert(abandoned, returns);
+        let is_ordered = self.report_abandoned_ticket(abandoned, returns);
         // A session's claim stays without this server. Its caller must not get the grant meanwhile:
         // without a caller, the log grants a static lock only for as long as the session lives.
         if is_ordered && abandoned.client.session().is_none() {
-            return self.pending.tell_last(tag);
+            return self.pending.set_last_command_caller(tag);
         }
-        self.pending.let_go(tag);
-        let view = self.machine.ticket(zone, ticket);
+        self.pending.remove_waiter(tag);
+        let view = self.machine.ticket_view(zone, ticket);
         let answer = view.map_or(Answer::Refused(Refusal::NoSuchTicket), |view| {
             let position = view.position;
             Answer::Queued { ticket, position }
         });
         let slot = self.machine.applied();
-        self.say((slot, zone), tag, (RetryIdentity::None, WAITED), answer);
+        self.reply_decided(
+            (slot, zone),
+            tag,
+            (RetryIdentity::None, QUEUED_CLAIM_REQUEST),
+            answer,
+        );
     }
 
     /// No caller of this server waits for a ticket any more. The log decides what happens to it,
     /// unless this server is sure already. The ticket of a session stays.
-    pub(super) fn desert(&mut self, abandoned: AbandonedTicket, returns: bool) -> bool {
+    pub(super) fn report_abandoned_ticket(
+        &mut self,
+        abandoned: AbandonedTicket,
+        returns: bool,
+    ) -> bool {
         let (zone, ticket, client) = (abandoned.zone, abandoned.ticket, abandoned.client);
         let is_of_session = client.session().is_some();
-        if is_of_session && !self.machine.knows_callers(zone, ticket) {
+        if is_of_session && !self.machine.is_presence_tracked(zone, ticket) {
             return false;
         }
         if self.machine.level() >= Level::IN_TIME {
-            self.leave((zone, ticket), abandoned.last, comes_back(client, returns));
+            self.propose_callers_left(
+                (zone, ticket),
+                abandoned.last,
+                is_client_returning(client, returns),
+            );
         } else if client == RetryIdentity::None {
-            self.order(zone, Operation::Cancel { ticket });
+            self.propose_internal(zone, Operation::Cancel { ticket });
         } else {
             return false;
         }

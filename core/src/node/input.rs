@@ -26,7 +26,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use bytes::Bytes;
 use core::net::IpAddr;
-pub use signed_requests::{Convert, Proof, Verify, claim_said, said};
+pub use signed_requests::{Convert, Proof, Verify, claim_signing_text, write_signing_text};
 pub use timing::RequestTiming;
 
 mod cost;

@@ -14,7 +14,7 @@ use core::time::Duration;
 const REPEAT_AFTER: Duration = Duration::from_secs(1);
 
 /// Why a command is refused before its level.
-const TOO_OLD: &str = "some servers run a version without this feature: upgrade them first";
+const LEVEL_TOO_LOW: &str = "some servers run a version without this feature: upgrade them first";
 
 /// What this server has stored and sent about levels.
 #[derive(Debug)]
@@ -39,8 +39,7 @@ impl LevelUpgrade {
         }
     }
 
-    /// When `notice` may be sent.
-    fn due(&self, notice: LevelNotice, now: HostTime) -> HostTime {
+    fn notice_due_at(&self, notice: LevelNotice, now: HostTime) -> HostTime {
         let repeated = self.sent.filter(|(sent, _)| *sent == notice);
         repeated.map_or(now, |(_, at)| at.max(now))
     }
@@ -72,10 +71,10 @@ impl Node {
     /// Whether only a snapshot can keep the first release from this server's data. At level 2 the
     /// superblock must stay readable for the program of that level, which has the same format.
     pub(super) fn needs_snapshot_of_level(&self) -> bool {
-        !self.levels.stored.is_stored()
+        !self.levels.stored.needs_storing()
             && self.levels.of_snapshot == Level::FIRST
             && self.machine.level() == Level::IN_TIME
-            && self.machine.form() == StateScope::Full
+            && self.machine.scope() == StateScope::Full
             && self.machine.applied() == self.replica.decided()
     }
 
@@ -85,15 +84,14 @@ impl Node {
         let applied = self.machine.applied();
         if self.machine.level() >= needed {
             Ok(())
-        } else if applied == Slot::default() || applied < self.readiness.begun_at() {
+        } else if applied == Slot::default() || applied < self.readiness.start_slot() {
             Err(Failure::NoQuorum)
         } else {
-            Err(Failure::Invalid(TOO_OLD))
+            Err(Failure::Invalid(LEVEL_TOO_LOW))
         }
     }
 
-    /// The notice that this server has to send, if any.
-    fn notice(&self) -> Option<LevelNotice> {
+    fn pending_level_notice(&self) -> Option<LevelNotice> {
         let is_new = self.machine.applied() == Slot::default();
         if is_new || self.machine.level() == Level::LATEST || self.replica.leader().is_none() {
             return None;
@@ -109,17 +107,18 @@ impl Node {
             return Some(LevelNotice::Stored { node, level });
         }
         let is_running = |member, start| {
-            let is_heard = self.readiness.hears(self.now, member);
+            let is_heard = self.readiness.is_reachable(self.now, member);
             (member, start) == (node, boot)
-                || is_heard && self.replica.start_of(member) == Some(start)
+                || is_heard && self.replica.peer_boot(member) == Some(start)
         };
         let step = || self.machine.next_upgrade_step(is_running);
-        self.replica.leads().then(step).flatten()
+        self.replica.is_leader().then(step).flatten()
     }
 
     pub(super) fn tick_levels(&mut self) {
-        let is_due = |notice: &LevelNotice| self.levels.due(*notice, self.now) <= self.now;
-        if let Some(notice) = self.notice().filter(is_due) {
+        let is_due =
+            |notice: &LevelNotice| self.levels.notice_due_at(*notice, self.now) <= self.now;
+        if let Some(notice) = self.pending_level_notice().filter(is_due) {
             self.levels.sent = Some((notice, self.now.plus(REPEAT_AFTER)));
             // No caller waits for the notice, and it has no answer.
             let proposal = Proposal {
@@ -132,7 +131,7 @@ impl Node {
     }
 
     pub(super) fn levels_wake_at(&self) -> Option<HostTime> {
-        let notice = self.notice()?;
-        Some(self.levels.due(notice, self.now))
+        let notice = self.pending_level_notice()?;
+        Some(self.levels.notice_due_at(notice, self.now))
     }
 }

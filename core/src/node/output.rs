@@ -158,7 +158,7 @@ pub struct SnapshotRestorePlan {
 impl SnapshotRestorePlan {
     /// Restores the machine from the chunks.
     pub fn restore(&self) -> SnapshotRestorer {
-        SnapshotRestorer::new(self.id, self.limits, self.seed).in_form(self.form)
+        SnapshotRestorer::new(self.id, self.limits, self.seed).with_scope(self.form)
     }
 }
 

@@ -4,7 +4,7 @@
 use super::output::Failure;
 use super::{Node, QueueLimits};
 use crate::base::ids::{Boot, NodeId, Tag, TicketId, ZoneId};
-use crate::base::limits::{COMMAND_ID_WINDOW, DISMISSALS_MAX, FORWARD_RETRY, REQUEST_PATIENCE};
+use crate::base::limits::{COMMAND_ID_WINDOW, DISMISSALS_MAX, FORWARD_RETRY, REQUEST_TIMEOUT};
 use crate::base::time::{ClusterTime, HostTime};
 use crate::collections::counted_map::CountedMap;
 use crate::collections::fair_queue::Lane;
@@ -22,7 +22,7 @@ use departures::DepartureReports;
 use occupancy::LaneOccupancy;
 use tag_index::TagIndex;
 
-pub(super) use proposed_command::{ProposedCommand, ReplyTo, comes_back};
+pub(super) use proposed_command::{ProposedCommand, ReplyTo, is_client_returning};
 pub(super) use ticket_waiters::{AbandonedTicket, TicketWaiters};
 
 mod abandoned_commands;
@@ -88,17 +88,16 @@ impl PendingCommands {
         }
     }
 
-    pub(super) fn commands(&self) -> usize {
+    pub(super) fn command_count(&self) -> usize {
         self.commands.len()
     }
 
-    /// When the oldest pending command arrived.
-    pub(super) fn oldest(&self) -> Option<HostTime> {
+    pub(super) fn oldest_arrival(&self) -> Option<HostTime> {
         let mut commands = self.commands.values();
         commands.next().map(|waiting| waiting.born)
     }
 
-    pub(super) fn waiters(&self) -> usize {
+    pub(super) fn waiter_count(&self) -> usize {
         self.tickets_by_tag.len()
     }
 
@@ -107,8 +106,13 @@ impl PendingCommands {
         !self.by_tag.is_empty()
     }
 
-    pub(super) fn has_room(&self, lane: Lane, operation: &Operation, queues: &QueueLimits) -> bool {
-        self.occupancy.has_room(lane, operation, queues)
+    pub(super) fn has_capacity(
+        &self,
+        lane: Lane,
+        operation: &Operation,
+        queues: &QueueLimits,
+    ) -> bool {
+        self.occupancy.has_capacity(lane, operation, queues)
     }
 
     /// How many commands and callers its loops have visited.
@@ -166,7 +170,7 @@ impl PendingCommands {
     }
 
     /// The log answered a command. Returns the command if this start of this server proposed it.
-    pub(super) fn answered(&mut self, command_id: CommandId) -> Option<ProposedCommand> {
+    pub(super) fn take_answered(&mut self, command_id: CommandId) -> Option<ProposedCommand> {
         if command_id.node != self.me || command_id.boot != self.boot {
             return None;
         }
@@ -186,7 +190,7 @@ impl PendingCommands {
     }
 
     /// A caller waits for a ticket, with the request of this number.
-    pub(super) fn wait(&mut self, ticket: TicketId, tag: Tag, caller: &ReplyTo, number: u64) {
+    pub(super) fn add_waiter(&mut self, ticket: TicketId, tag: Tag, caller: &ReplyTo, number: u64) {
         let waiters = self.tickets.entry(ticket).or_default();
         (waiters.zone, waiters.converts) = (caller.zone, caller.converts);
         waiters.last = waiters.last.max(number);
@@ -200,7 +204,7 @@ impl PendingCommands {
 
     /// A later request for a ticket has lost its caller, but other callers wait for the ticket
     /// here. When they disconnect, this request must count as left too.
-    pub(super) fn hear_late(&mut self, ticket: TicketId, number: u64) {
+    pub(super) fn record_late_request(&mut self, ticket: TicketId, number: u64) {
         if let Some(waiters) = self.tickets.get_mut(&ticket) {
             waiters.last = waiters.last.max(number);
         }
@@ -212,7 +216,7 @@ impl PendingCommands {
     }
 
     /// Removes a ticket that ended, and returns its callers.
-    pub(super) fn ended(&mut self, ticket: TicketId) -> TicketWaiters {
+    pub(super) fn take_ticket_waiters(&mut self, ticket: TicketId) -> TicketWaiters {
         let waiters = self.tickets.remove(&ticket).unwrap_or_default();
         for tag in waiters.tags.keys() {
             self.tickets_by_tag.remove(tag);
@@ -227,7 +231,7 @@ impl PendingCommands {
     }
 
     /// A caller waits for the answer to the latest command, which reports that it leaves.
-    pub(super) fn tell_last(&mut self, tag: Tag) {
+    pub(super) fn set_last_command_caller(&mut self, tag: Tag) {
         if let Some(waiting) = self.commands.get_mut(self.seq) {
             waiting.caller.tag = Some(tag);
             self.by_tag.insert(tag, self.seq);
@@ -235,18 +239,22 @@ impl PendingCommands {
     }
 
     /// Remembers that a ticket has no caller here that could get a grant.
-    pub(super) fn abandon(&mut self, (zone, ticket): (ZoneId, TicketId), client: RetryIdentity) {
+    pub(super) fn mark_abandoned(
+        &mut self,
+        (zone, ticket): (ZoneId, TicketId),
+        client: RetryIdentity,
+    ) {
         self.abandoned.insert(ticket, (zone, client));
     }
 
     /// The client of an ended ticket, if its callers disconnected and hold nothing. Returns it
     /// once.
-    pub(super) fn was_abandoned(&mut self, ticket: TicketId) -> Option<RetryIdentity> {
+    pub(super) fn take_abandoned(&mut self, ticket: TicketId) -> Option<RetryIdentity> {
         self.abandoned.remove(&ticket).map(|(_, client)| client)
     }
 
     /// A caller waits for no ticket any more. The end of the ticket may still come with a grant.
-    pub(super) fn let_go(&mut self, tag: Tag) {
+    pub(super) fn remove_waiter(&mut self, tag: Tag) {
         let ticket = self.tickets_by_tag.remove(&tag);
         let Some((ticket, waiters)) = ticket.and_then(|at| Some((at, self.tickets.get_mut(&at)?)))
         else {
@@ -260,14 +268,18 @@ impl PendingCommands {
         }
         self.tickets.remove(&ticket);
         if let Some((client, _)) = caller.filter(|_| !converts) {
-            self.abandon((zone, ticket), client);
+            self.mark_abandoned((zone, ticket), client);
         }
     }
 
     /// A caller disconnected. Returns its ticket if no other caller waits for it here, or if this
-    /// one `returns`: it then waits until [`Self::let_go`]. A command that was never proposed is
+    /// one `returns`: it then waits until [`Self::remove_waiter`]. A command that was never proposed is
     /// dropped.
-    pub(super) fn gone(&mut self, tag: Tag, returns: bool) -> Option<AbandonedTicket> {
+    pub(super) fn on_caller_disconnected(
+        &mut self,
+        tag: Tag,
+        returns: bool,
+    ) -> Option<AbandonedTicket> {
         if let Some(seq) = self.by_tag.remove(tag)
             && let Some(waiting) = self.commands.get_mut(seq)
         {
@@ -275,8 +287,8 @@ impl PendingCommands {
             waiting.caller.returns = returns;
             if waiting.was_never_appended() && !returns && waiting.caller.is_request {
                 self.remove(seq);
-            } else if !waiting.is_wanted() {
-                self.put_aside(seq);
+            } else if !waiting.needs_retry() {
+                self.park_abandoned(seq);
             }
         }
         let ticket = *self.tickets_by_tag.get(&tag)?;
@@ -290,7 +302,7 @@ impl PendingCommands {
             client,
         };
         if !returns {
-            self.let_go(tag);
+            self.remove_waiter(tag);
         }
         (is_only || returns).then_some(abandoned)
     }
@@ -301,7 +313,7 @@ impl PendingCommands {
 
     /// Removes the commands that are done according to `is_done`, and for which no answer will
     /// come. Returns the callers to tell, and the server's own commands.
-    fn skipped(&mut self, is_done: impl Fn(CommandId) -> bool) -> (Vec<Tag>, Vec<Bytes>) {
+    fn take_skipped(&mut self, is_done: impl Fn(CommandId) -> bool) -> (Vec<Tag>, Vec<Bytes>) {
         let (node, boot) = (self.me, self.boot);
         let (mut tags, mut orders) = (Vec::new(), Vec::new());
         self.left
@@ -318,14 +330,14 @@ impl PendingCommands {
         });
         for tag in &tags {
             self.by_tag.remove(*tag);
-            self.let_go(*tag);
+            self.remove_waiter(*tag);
         }
         (tags, orders)
     }
 
     /// Whether a command has waited so long that the log may have forgotten its number. The log
     /// remembers the last [`COMMAND_ID_WINDOW`] numbers of each server, and treats older ones as done.
-    fn may_be_forgotten(&self) -> bool {
+    fn has_command_beyond_window(&self) -> bool {
         let wanted = self.commands.iter().next().map(|(number, _)| number);
         let oldest = self.left.keys().take(1).copied().chain(wanted).min();
         let behind = self.seq - oldest.unwrap_or(self.seq);
@@ -339,7 +351,7 @@ impl PendingCommands {
     }
 
     /// Every ticket for which a caller of this server waits.
-    fn awaited(&self) -> Vec<(ZoneId, TicketId)> {
+    fn awaited_tickets(&self) -> Vec<(ZoneId, TicketId)> {
         let tickets = self.tickets.iter();
         tickets
             .map(|(ticket, waiters)| (waiters.zone, *ticket))
@@ -372,7 +384,7 @@ impl PendingCommands {
     }
 
     /// The commands to be proposed again.
-    fn again(&mut self, now: HostTime, which: RetryScope) -> Vec<Proposal> {
+    fn take_retries(&mut self, now: HostTime, which: RetryScope) -> Vec<Proposal> {
         let (mut proposals, answered) = (Vec::new(), self.answered);
         for (seq, waiting) in self.commands.iter_mut() {
             let is_due = which == RetryScope::All || now >= waiting.retry_at(answered);
@@ -388,15 +400,15 @@ impl PendingCommands {
             waiting.refused = None;
             proposals.push(waiting.proposal(seq));
         }
-        self.plan(now);
+        self.schedule_wake(now);
         proposals
     }
 
-    fn plan(&mut self, now: HostTime) {
+    fn schedule_wake(&mut self, now: HostTime) {
         let due = |waiting: &ProposedCommand| match waiting.caller.tag {
             Some(_) => waiting
                 .retry_at(self.answered)
-                .min(waiting.born.plus(REQUEST_PATIENCE)),
+                .min(waiting.born.plus(REQUEST_TIMEOUT)),
             None => waiting.retry_at(self.answered),
         };
         let soonest = self.commands.values().map(due).min();
@@ -409,7 +421,7 @@ impl PendingCommands {
     ///
     /// A command that may still be decided stays without a caller, so that its result can be
     /// undone. This server's own commands stay, too.
-    fn expired(&mut self, now: HostTime, lacks_leader: bool) -> Vec<(Tag, Failure)> {
+    fn take_expired_callers(&mut self, now: HostTime, lacks_leader: bool) -> Vec<(Tag, Failure)> {
         let mut failed = Vec::new();
         let by_tag = &mut self.by_tag;
         self.commands.retain(|_, waiting| {
@@ -417,7 +429,7 @@ impl PendingCommands {
                 return true;
             };
             let is_over = waiting.was_never_appended();
-            if now.since(waiting.born) < REQUEST_PATIENCE && !lacks_leader {
+            if now.since(waiting.born) < REQUEST_TIMEOUT && !lacks_leader {
                 return true;
             }
             by_tag.remove(tag);
@@ -438,23 +450,23 @@ impl PendingCommands {
             }
             !is_removed
         });
-        self.put_unwanted_aside();
-        failed.iter().for_each(|(tag, _)| self.let_go(*tag));
+        self.park_all_abandoned();
+        failed.iter().for_each(|(tag, _)| self.remove_waiter(*tag));
         failed
     }
 
     /// These commands never left this server.
-    pub(super) fn unsent(&mut self, numbers: &[u64]) {
+    pub(super) fn mark_unsent(&mut self, numbers: &[u64]) {
         for number in numbers {
             if let Some(waiting) = self.commands.get_mut(*number) {
                 waiting.sends = waiting.sends.saturating_sub(1);
             }
-            self.left_was_lost(*number, None);
+            self.on_abandoned_proposal_lost(*number, None);
         }
     }
 
     /// The leader refused these commands before it appended them. Returns the callers to answer.
-    fn refuse(
+    fn on_refused(
         &mut self,
         numbers: &[u64],
         reason: ProposalRefusal,
@@ -468,7 +480,7 @@ impl PendingCommands {
         let mut failed = Vec::new();
         for number in numbers {
             let Some(waiting) = self.commands.get_mut(*number) else {
-                self.left_was_lost(*number, Some(reason));
+                self.on_abandoned_proposal_lost(*number, Some(reason));
                 continue;
             };
             waiting.refused = Some(reason);
@@ -485,23 +497,23 @@ impl PendingCommands {
             }
         }
         if reason == ProposalRefusal::NotLeader {
-            self.plan(now);
+            self.schedule_wake(now);
         }
         failed
     }
 }
 
 impl Node {
-    pub(super) fn refused(&mut self, numbers: &[u64], reason: ProposalRefusal) {
-        for (tag, failure) in self.pending.refuse(numbers, reason, self.now) {
-            self.fail(tag, failure);
+    pub(super) fn on_proposals_refused(&mut self, numbers: &[u64], reason: ProposalRefusal) {
+        for (tag, failure) in self.pending.on_refused(numbers, reason, self.now) {
+            self.reply_failure(tag, failure);
         }
     }
 
     /// Proposes again what an earlier leader may have lost. The machine recognizes a command by its
     /// `command_id`, and does it only once.
-    pub(super) fn new_leader(&mut self) {
-        let again = self.pending.again(self.now, RetryScope::All);
+    pub(super) fn on_new_leader(&mut self) {
+        let again = self.pending.take_retries(self.now, RetryScope::All);
         self.propose_again(again);
         self.report_departures(DISMISSALS_MAX);
         self.reads.restart();
@@ -511,40 +523,40 @@ impl Node {
     /// It tells the callers that the outcome is unknown, and they ask again under the same key. The
     /// state cannot tell the outcome: a grant in it may be a later one of the same caller. Callers
     /// without a key or session have lost their grant, as after a restart.
-    pub(super) fn settle_skipped(&mut self) {
-        let mut unknown = self.settle_done();
+    pub(super) fn resolve_skipped_requests(&mut self) {
+        let mut unknown = self.remove_skipped_commands();
         let machine = &self.machine;
-        let is_alive = |zone, ticket| machine.ticket(zone, ticket).is_some();
+        let is_alive = |zone, ticket| machine.ticket_view(zone, ticket).is_some();
         self.pending.forget_abandoned(is_alive);
-        for (zone, ticket) in self.pending.awaited() {
-            match self.machine.ticket(zone, ticket) {
-                None => unknown.extend(self.pending.ended(ticket).tags.into_keys()),
+        for (zone, ticket) in self.pending.awaited_tickets() {
+            match self.machine.ticket_view(zone, ticket) {
+                None => unknown.extend(self.pending.take_ticket_waiters(ticket).tags.into_keys()),
                 // The entry that required a confirm was among the skipped ones.
                 Some(waiting) if waiting.offered || waiting.passed_over => {
-                    self.order(zone, Operation::Confirm { ticket });
+                    self.propose_internal(zone, Operation::Confirm { ticket });
                 }
                 Some(_) => {}
             }
         }
-        self.leave_skipped();
-        self.say_unknown(unknown);
-        self.checked_sessions.forget();
+        self.abandon_skipped_tickets();
+        self.reply_outcome_unknown(unknown);
+        self.checked_sessions.clear_checks();
         self.reauthorize_waiters();
     }
 
     /// Removes commands that the log treats as done, though no answer came or will come. Returns
     /// their callers. This server's own commands are proposed again, since repeating them changes
     /// nothing.
-    fn settle_done(&mut self) -> Vec<Tag> {
+    fn remove_skipped_commands(&mut self) -> Vec<Tag> {
         let machine = &self.machine;
         let (unknown, orders) = self
             .pending
-            .skipped(|command_id| machine.has_done(command_id));
+            .take_skipped(|command_id| machine.is_command_applied(command_id));
         for command in orders.iter().flat_map(log_codec::decode) {
             // A session that has connected again since must not be detached.
             let is_back = matches!(command.operation, Operation::Detach { session } if self.is_attached(command.zone, session));
             if !is_back {
-                self.order(command.zone, command.operation);
+                self.propose_internal(command.zone, command.operation);
             }
         }
         unknown
@@ -556,11 +568,11 @@ impl Node {
         }
         self.expire_commands();
         self.pending.forget_outdated(self.machine.stamp());
-        if self.pending.may_be_forgotten() {
+        if self.pending.has_command_beyond_window() {
             // These commands were lost on their way for so long that the log treats their numbers
             // as old.
-            let unknown = self.settle_done();
-            self.say_unknown(unknown);
+            let unknown = self.remove_skipped_commands();
+            self.reply_outcome_unknown(unknown);
         }
         if self.lacks_leader() {
             // No command would get anywhere.
@@ -569,31 +581,33 @@ impl Node {
         }
         // A leader already has its own proposals in its queue or in its log. The exceptions are
         // those for which its queue had no room, and those that came while it heard no majority.
-        let which = if self.replica.leads() {
+        let which = if self.replica.is_leader() {
             RetryScope::Lost
         } else {
             RetryScope::Due
         };
-        let again = self.pending.again(self.now, which);
+        let again = self.pending.take_retries(self.now, which);
         self.propose_again(again);
     }
 
     /// Answers the callers of commands for which the log will have no answer in time.
     pub(super) fn expire_commands(&mut self) {
-        for (tag, failure) in self.pending.expired(self.now, self.lacks_leader()) {
-            self.fail(tag, failure);
+        for (tag, failure) in self
+            .pending
+            .take_expired_callers(self.now, self.lacks_leader())
+        {
+            self.reply_failure(tag, failure);
         }
     }
 
-    /// Tells these callers that the outcome of their requests is unknown.
-    pub(super) fn say_unknown(&mut self, tags: impl IntoIterator<Item = Tag>) {
+    pub(super) fn reply_outcome_unknown(&mut self, tags: impl IntoIterator<Item = Tag>) {
         for tag in tags {
-            self.fail(tag, Failure::Unknown);
+            self.reply_failure(tag, Failure::Unknown);
         }
     }
 
     fn propose_again(&mut self, mut again: Vec<Proposal>) {
-        self.admit(self.config.me(), &mut again);
+        self.refuse_new_work_if_disk_low(self.config.me(), &mut again);
         if !again.is_empty() {
             self.replica.propose(again);
         }

@@ -5,7 +5,7 @@ use super::Node;
 use super::input::{Query, Request};
 use super::output::Failure;
 use crate::base::ids::{Boot, Slot, Tag, ZoneId};
-use crate::base::limits::{FORWARD_RETRY, REQUEST_PATIENCE};
+use crate::base::limits::{FORWARD_RETRY, REQUEST_TIMEOUT};
 use crate::base::time::{ClusterTime, HostTime};
 use crate::collections::counted_map::CountedMap;
 use crate::config::Identity;
@@ -98,7 +98,13 @@ impl PendingReads {
         self.work + self.queries.visits()
     }
 
-    pub(super) fn ask(&mut self, tag: Tag, by: (Identity, ZoneId), query: Query, born: HostTime) {
+    pub(super) fn add_query(
+        &mut self,
+        tag: Tag,
+        by: (Identity, ZoneId),
+        query: Query,
+        born: HostTime,
+    ) {
         self.add(tag, DeferredRead::Query(by, query), born);
     }
 
@@ -115,7 +121,7 @@ impl PendingReads {
         self.fresh.push((tag, number));
     }
 
-    pub(super) fn gone(&mut self, tag: Tag) {
+    pub(super) fn remove_caller(&mut self, tag: Tag) {
         self.backlog.remove(tag);
         self.queries.remove(&tag);
     }
@@ -123,11 +129,11 @@ impl PendingReads {
     /// Repeats all unanswered queries under a new nonce, because the leader has changed.
     pub(super) fn restart(&mut self) {
         let is_unanswered = |batch: &ReadBatch| batch.at.is_none();
-        self.take_back(is_unanswered);
+        self.requeue_batches(is_unanswered);
     }
 
     /// Removes the queries that have waited at least this long.
-    fn expired(&mut self, now: HostTime, patience: Duration) -> Vec<Tag> {
+    fn take_expired(&mut self, now: HostTime, patience: Duration) -> Vec<Tag> {
         let mut late = Vec::new();
         self.queries.retain(|tag, asked| {
             let is_late = now.since(asked.born) >= patience;
@@ -142,7 +148,7 @@ impl PendingReads {
         late
     }
 
-    pub(super) fn answered(&mut self, nonce: u64, at: (Slot, ClusterTime), now: HostTime) {
+    pub(super) fn on_read_index(&mut self, nonce: u64, at: (Slot, ClusterTime), now: HostTime) {
         if let Some(batch) = self.batches.get_mut(&nonce) {
             batch.at = Some(at);
             self.patience = FORWARD_RETRY.max(now.since(batch.sent_at) * 2);
@@ -151,17 +157,17 @@ impl PendingReads {
 
     /// Takes back the queries that the leader has not answered in time, so that they are asked
     /// again.
-    fn take_overdue(&mut self, now: HostTime) {
+    fn requeue_overdue(&mut self, now: HostTime) {
         let patience = self.patience;
         let is_overdue =
             |batch: &ReadBatch| batch.at.is_none() && now.since(batch.sent_at) >= patience;
         if self.batches.values().any(is_overdue) {
-            self.patience = REQUEST_PATIENCE.min(patience * 2);
-            self.take_back(is_overdue);
+            self.patience = REQUEST_TIMEOUT.min(patience * 2);
+            self.requeue_batches(is_overdue);
         }
     }
 
-    fn take_back(&mut self, which: impl Fn(&ReadBatch) -> bool) {
+    fn requeue_batches(&mut self, which: impl Fn(&ReadBatch) -> bool) {
         for (_, batch) in self.batches.extract_if(.., |_, batch| which(batch)) {
             self.fresh.extend(batch.asked);
         }
@@ -174,7 +180,7 @@ impl PendingReads {
 
 impl Node {
     /// Answers a request with a number that this server does not know, when it is up to date.
-    pub(super) fn catch_up(&mut self, tag: Tag, request: Box<Request>) {
+    pub(super) fn answer_when_current(&mut self, tag: Tag, request: Box<Request>) {
         self.wait_until_current(tag, DeferredRead::Number(request));
     }
 
@@ -185,10 +191,10 @@ impl Node {
 
     fn wait_until_current(&mut self, tag: Tag, question: DeferredRead) {
         if let Err(why) = self.check_leader() {
-            return self.fail(tag, why);
+            return self.reply_failure(tag, why);
         }
         if self.reads.len() >= self.limits.queues.reads {
-            return self.fail(tag, Failure::Busy);
+            return self.reply_failure(tag, Failure::Busy);
         }
         self.reads.add(tag, question, self.now);
     }
@@ -206,7 +212,7 @@ impl Node {
             at: None,
         };
         self.reads.batches.insert(self.reads.nonce, batch);
-        self.replica.read(self.reads.nonce, &mut self.effects);
+        self.replica.begin_read(self.reads.nonce, &mut self.effects);
     }
 
     pub(super) fn answer_reads(&mut self) {
@@ -227,12 +233,10 @@ impl Node {
                 }
                 match asked.remove().question {
                     DeferredRead::Query(by, query) => {
-                        self.reply_to(tag, (&by.0, by.1), query, stamp)
+                        self.serve_query(tag, (&by.0, by.1), query, stamp)
                     }
-                    DeferredRead::Number(asked) => {
-                        self.reply(tag, self.answer_unknown_number(&asked))
-                    }
-                    DeferredRead::Early(request) => self.request(tag, request),
+                    DeferredRead::Number(asked) => self.reply(tag, self.unapplied_id_reply(&asked)),
+                    DeferredRead::Early(request) => self.on_request(tag, request),
                 }
             }
         }
@@ -247,12 +251,12 @@ impl Node {
         let patience = if self.lacks_leader() {
             Duration::ZERO
         } else {
-            REQUEST_PATIENCE
+            REQUEST_TIMEOUT
         };
-        for tag in self.reads.expired(now, patience) {
-            self.fail(tag, Failure::NoQuorum);
+        for tag in self.reads.take_expired(now, patience) {
+            self.reply_failure(tag, Failure::NoQuorum);
         }
-        self.reads.take_overdue(now);
+        self.reads.requeue_overdue(now);
         self.flush_reads();
         self.reads.check_at = (self.reads.len() > 0).then(|| now.plus(FORWARD_RETRY));
     }

@@ -2,13 +2,15 @@
 //! answers.
 
 use super::Node;
-use super::input::{Admin, ClientRequest, Convert, Proof, Query, Request, Watch, said};
+use super::input::{
+    Admin, ClientRequest, Convert, Proof, Query, Request, Watch, write_signing_text,
+};
 use super::output::{BadProofTarget, Failure, OperatorEvent, Reply};
 use super::pending::{ProposedCommand, ReplyTo};
 use super::rights::RateLimit;
 use crate::base::ids::{Tag, TraceId, ZoneId};
 use crate::base::level::Level;
-use crate::base::limits::REQUEST_PATIENCE;
+use crate::base::limits::REQUEST_TIMEOUT;
 use crate::base::time::{ClusterTime, HostTime};
 use crate::base::token::SignedAction;
 use crate::collections::fair_queue::Lane;
@@ -16,7 +18,7 @@ use crate::config::{Identity, Principal};
 use crate::protocol::command::{self, Command, Operation, RetryIdentity, Validity};
 use crate::protocol::log_codec;
 use crate::protocol::schema::schema;
-use crate::protocol::session_name::canonical;
+use crate::protocol::session_name::canonicalize;
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 use bytes::Bytes;
@@ -31,47 +33,47 @@ pub(super) mod readiness;
 const NOT_EXPLAINED: &str = "only a request that changes something can be explained";
 
 impl Node {
-    pub(super) fn request(&mut self, tag: Tag, request: Box<Request>) {
+    pub(super) fn on_request(&mut self, tag: Tag, request: Box<Request>) {
         let zone = request.zone;
-        let copy = self.starts_alone().then(|| request.clone());
+        let copy = self.is_starting_alone().then(|| request.clone());
         let before = self.out.len();
-        match (self.accept(tag, request), copy) {
+        match (self.admit_request(tag, request), copy) {
             (Ok(()), _) => {}
             (Err(RejectReason::Failed(Failure::NoQuorum)), Some(mut request)) => {
                 self.out.truncate(before); // the audit log gets the second attempt
-                request.timing.arrived = Some(self.arrival(&request));
+                request.timing.arrived = Some(self.arrival_time(&request));
                 self.repeat_when_current(tag, request);
             }
-            (Err(stop), _) => self.stop(tag, zone, stop),
+            (Err(stop), _) => self.reject(tag, zone, stop),
         }
     }
 
     /// Whether the cluster has one voter, and this server has applied no new entry since its start. It
     /// does not know the level and the users yet, but will soon, and no other server knows them earlier.
-    fn starts_alone(&self) -> bool {
-        self.config.quorum() == 1 && self.machine.applied() <= self.readiness.begun_at()
+    fn is_starting_alone(&self) -> bool {
+        self.config.quorum() == 1 && self.machine.applied() <= self.readiness.start_slot()
     }
 
-    fn accept(&mut self, tag: Tag, request: Box<Request>) -> Result<(), RejectReason> {
+    fn admit_request(&mut self, tag: Tag, request: Box<Request>) -> Result<(), RejectReason> {
         self.check_arrival(&request)?;
-        let deadline = self.deadline(&request);
+        let deadline = self.request_deadline(&request);
         let user = if deadline == Deadline::MISSED {
             self.authorize_unlogged(&request)?
         } else {
             self.authorize(&request)?
         };
         if deadline == Deadline::MISSED && self.has_recent_entry() {
-            return Err(self.late().into());
+            return Err(self.late_failure().into());
         }
         // After the rights, so that a stranger cannot make the server check signatures.
-        if request.is_signed_wrongly() {
+        if request.has_bad_signature() {
             return Err(Failure::BadProof.into());
         }
         if let ClientRequest::Explain { ask, is_stale } = request.ask {
             let ask = *ask;
-            self.explain(tag, (Request { ask, ..*request }, user), is_stale)
+            self.explain_request(tag, (Request { ask, ..*request }, user), is_stale)
         } else {
-            self.serve(tag, (request, user), deadline)
+            self.route_request(tag, (request, user), deadline)
         }
     }
 
@@ -84,27 +86,27 @@ impl Node {
     }
 
     /// Answers a request that is not proposed.
-    fn stop(&mut self, tag: Tag, zone: ZoneId, stop: RejectReason) {
+    fn reject(&mut self, tag: Tag, zone: ZoneId, stop: RejectReason) {
         let reply = match stop {
             RejectReason::Failed(failure) => Reply::Failed(failure),
             RejectReason::Said(reply) => *reply,
-            RejectReason::UnknownNumber(request) => return self.catch_up(tag, request),
-            RejectReason::Unchecked(request) => return self.await_check(tag, request),
+            RejectReason::UnknownNumber(request) => return self.answer_when_current(tag, request),
+            RejectReason::Unchecked(request) => return self.await_session_check(tag, request),
             RejectReason::Wrong(of) => {
-                self.note_wrong(zone, of);
+                self.report_bad_proof(zone, of);
                 Reply::Failed(Failure::BadProof)
             }
         };
         self.reply(tag, reply);
     }
 
-    fn serve(
+    fn route_request(
         &mut self,
         tag: Tag,
         (request, user): (Box<Request>, Bytes),
         deadline: Deadline,
     ) -> Result<(), RejectReason> {
-        let (arrived, lane) = (self.arrival(&request), request.lane());
+        let (arrived, lane) = (self.arrival_time(&request), request.lane());
         let Request { zone, ask, .. } = &*request;
         let zone = *zone;
         if let ClientRequest::Admin(Admin::HandOver { to }) = ask {
@@ -113,19 +115,23 @@ impl Node {
         let rates = if deadline == Deadline::MISSED {
             Vec::new() // its retry counts
         } else {
-            self.rates_for(&user, (zone, client_of(&user, request.client)), ask)
+            self.rate_limits_for(
+                &user,
+                (zone, user_scoped_client(&user, request.client)),
+                ask,
+            )
         };
-        self.attach_early(zone, tag, ask);
+        self.attach_session_early(zone, tag, ask);
         let identity = request.identity();
         let by = (&identity, zone);
         let to_check = request.depends_on_rights().then(|| request.clone());
-        match self.plan(by, request.ask)? {
+        match self.plan_request(by, request.ask)? {
             RequestPlan::Propose(operation) => {
                 let caller = ReplyTo {
                     tag: Some(tag),
                     zone,
                     lane,
-                    client: client_of(&user, request.client),
+                    client: user_scoped_client(&user, request.client),
                     identity,
                     to_check,
                     deadline,
@@ -135,10 +141,10 @@ impl Node {
                     returns: false,
                     trace: request.trace,
                 };
-                self.propose(caller, user, (operation, rates), arrived)?;
+                self.propose_request(caller, user, (operation, rates), arrived)?;
             }
-            RequestPlan::Read(query) => self.read(tag, by, query)?,
-            RequestPlan::Look(query) => self.reply_to(tag, by, query, self.machine.stamp()),
+            RequestPlan::Read(query) => self.begin_linearizable_read(tag, by, query)?,
+            RequestPlan::Look(query) => self.serve_query(tag, by, query, self.machine.stamp()),
             RequestPlan::Watch(watch) => self.begin_watch(tag, by, watch)?,
             RequestPlan::Say(reply) => self.reply(tag, reply),
         }
@@ -146,7 +152,7 @@ impl Node {
     }
 
     /// Plans a request as usual, but queries the result that it would have instead of proposing it.
-    fn explain(
+    fn explain_request(
         &mut self,
         tag: Tag,
         (request, user): (Request, Bytes),
@@ -155,23 +161,23 @@ impl Node {
         let zone = request.zone;
         let identity = request.identity();
         let by = (&identity, zone);
-        let RequestPlan::Propose(operation) = self.plan(by, request.ask)? else {
+        let RequestPlan::Propose(operation) = self.plan_request(by, request.ask)? else {
             return Err(Failure::Invalid(NOT_EXPLAINED).into());
         };
-        let client = client_of(&user, request.client);
-        let command = self.command(zone, (user, client), operation)?;
+        let client = user_scoped_client(&user, request.client);
+        let command = self.build_command(zone, (user, client), operation)?;
         let query = Query::Explain(Box::new(command));
         if is_stale {
-            self.reply_to(tag, by, query, self.machine.stamp());
+            self.serve_query(tag, by, query, self.machine.stamp());
         } else {
-            self.read(tag, by, query)?;
+            self.begin_linearizable_read(tag, by, query)?;
         }
         Ok(())
     }
 
     /// The command for a caller's request, as the log would have it. Before it is proposed, it gets
     /// its own `command_id`.
-    fn command(
+    fn build_command(
         &self,
         zone: ZoneId,
         (principal, client): (Bytes, RetryIdentity),
@@ -191,13 +197,13 @@ impl Node {
 
     /// Decides how to handle `ask`. Proofs are checked here, before anything is proposed. So the
     /// log gets no invalid commands, and applying an entry only compares values (rule 24).
-    pub(super) fn plan(
+    pub(super) fn plan_request(
         &self,
         (identity, zone): (&Identity, ZoneId),
         mut ask: ClientRequest,
     ) -> Result<RequestPlan, RejectReason> {
         if let ClientRequest::OpenSession { identifier, .. } = &mut ask {
-            *identifier = canonical(identifier);
+            *identifier = canonicalize(identifier);
         }
         self.check_ready(&ask)?;
         if let Some((proof, act)) = ask.proof() {
@@ -222,7 +228,7 @@ impl Node {
             ClientRequest::Kill(kill) => Operation::Kill(kill),
             ClientRequest::Write { write, proof } => {
                 if let Some(proof) = &proof {
-                    let said = proof.bound.is_some().then(|| said(&write));
+                    let said = proof.bound.is_some().then(|| write_signing_text(&write));
                     self.check_proof(zone, proof, SignedAction::Write(said.as_deref().unwrap_or_default()))?;
                 }
                 let fence = proof.map(|proof| proof.fence);
@@ -231,7 +237,7 @@ impl Node {
             ClientRequest::Admin(Admin::Configure(configure)) => Operation::Configure(configure),
             ClientRequest::Admin(Admin::Unheard(unheard)) => Operation::Unheard(unheard),
             ClientRequest::Resume { session, secret } => {
-                let is_right = self.proofs.is_session(zone, session, &secret);
+                let is_right = self.proofs.is_valid_session_secret(zone, session, &secret);
                 let resumed = is_right.then_some(RequestPlan::Say(Reply::Resumed));
                 return resumed.ok_or(RejectReason::Wrong(BadProofTarget::Session(session)));
             }
@@ -240,18 +246,18 @@ impl Node {
             ClientRequest::Explain { .. } => return Err(Failure::Invalid(NOT_EXPLAINED).into()),
             ClientRequest::Stale(query) => return Ok(RequestPlan::Look(query)),
             ClientRequest::Servers | ClientRequest::Admin(Admin::HandOver { .. }) => {
-                return Ok(RequestPlan::Say(self.servers()));
+                return Ok(RequestPlan::Say(self.servers_reply()));
             }
-            ClientRequest::Me => return Ok(RequestPlan::Say(self.whoami(identity))),
-            ClientRequest::Elsewhere { ask, .. } => return self.plan_elsewhere(identity, ask.inner()),
+            ClientRequest::Me => return Ok(RequestPlan::Say(self.whoami_reply(identity))),
+            ClientRequest::Elsewhere { ask, .. } => return self.plan_for_unknown_zone(identity, ask.inner()),
         });
-        self.check_level(operation.since())?;
+        self.check_level(operation.required_level())?;
         Ok(RequestPlan::Propose(operation))
     }
 
     /// The answer to a request for a zone that does not exist. A request that needs no rule gets
     /// the same answer as in an existing zone.
-    fn plan_elsewhere(
+    fn plan_for_unknown_zone(
         &self,
         identity: &Identity,
         ask: &ClientRequest,
@@ -264,9 +270,9 @@ impl Node {
                     | ClientRequest::Read(Query::SessionContents { .. })
             );
         if *ask == ClientRequest::Me {
-            Ok(RequestPlan::Say(self.whoami(identity)))
+            Ok(RequestPlan::Say(self.whoami_reply(identity)))
         } else if *ask == ClientRequest::Servers {
-            Ok(RequestPlan::Say(self.servers()))
+            Ok(RequestPlan::Say(self.servers_reply()))
         } else if is_proof {
             Err(Failure::BadProof.into())
         } else {
@@ -277,12 +283,12 @@ impl Node {
     /// Whether this server accepts such a request at the moment, as far as it can tell without
     /// looking at locks.
     fn check_ready(&self, ask: &ClientRequest) -> Result<(), Failure> {
-        if let Some(why) = self.not_ready()
+        if let Some(why) = self.not_ready_reason()
             && why.refuses(ask)
         {
             return Err(Failure::NotReady(why));
         }
-        if self.has_no_room_for(ask) {
+        if self.lacks_disk_space_for(ask) {
             return Err(Failure::DiskFull);
         }
         Ok(())
@@ -294,7 +300,7 @@ impl Node {
         proof: &Proof,
         act: SignedAction<'_>,
     ) -> Result<(), RejectReason> {
-        if self.proofs.is_right(zone, proof, act) {
+        if self.proofs.is_valid_proof(zone, proof, act) {
             Ok(())
         } else {
             let (key, fence) = (proof.key.clone(), proof.fence);
@@ -303,13 +309,13 @@ impl Node {
     }
 
     /// Reports a wrong proof to the operator. Further ones are reported at most once per second.
-    pub(super) fn note_wrong(&mut self, zone: ZoneId, of: BadProofTarget) {
+    pub(super) fn report_bad_proof(&mut self, zone: ZoneId, of: BadProofTarget) {
         if let Some(times) = self.wrong_proofs.raise(zone, self.now) {
-            self.report(OperatorEvent::WrongProof { of, times });
+            self.report_event(OperatorEvent::WrongProof { of, times });
         }
     }
 
-    fn servers(&self) -> Reply {
+    fn servers_reply(&self) -> Reply {
         let members = self.config.members().iter();
         Reply::Servers {
             nodes: members.map(|member| member.node).collect(),
@@ -319,7 +325,7 @@ impl Node {
         }
     }
 
-    fn propose(
+    fn propose_request(
         &mut self,
         caller: ReplyTo,
         user: Bytes,
@@ -328,34 +334,34 @@ impl Node {
     ) -> Result<(), Failure> {
         self.check_leader()?;
         let queues = &self.limits.queues;
-        if !self.pending.has_room(caller.lane, &operation, queues) {
+        if !self.pending.has_capacity(caller.lane, &operation, queues) {
             let leader = self.replica.leader();
             return Err(leader.map_or(Failure::NoQuorum, |_| Failure::Busy));
         }
-        let command = self.command(caller.zone, (user, caller.client), operation)?;
-        self.count_request(caller.zone, rates)?;
-        self.propose_in_time(command, caller, arrived);
+        let command = self.build_command(caller.zone, (user, caller.client), operation)?;
+        self.consume_rate_limits(caller.zone, rates)?;
+        self.propose_with_deadline(command, caller, arrived);
         Ok(())
     }
 
     /// Proposes a request that arrived at `born`. It takes effect before the caller gives up, or
     /// never.
-    fn propose_in_time(&mut self, mut command: Command, caller: ReplyTo, born: HostTime) {
+    fn propose_with_deadline(&mut self, mut command: Command, caller: ReplyTo, born: HostTime) {
         command.command_id = self.pending.next_command_id();
-        command.validity = self.validity(&command, &caller, born);
+        command.validity = self.command_validity(&command, &caller, born);
         let proposal = self.pending.add(&command, caller, born, self.now);
         self.replica.propose([proposal]);
     }
 
-    fn validity(&self, command: &Command, caller: &ReplyTo, born: HostTime) -> Validity {
+    fn command_validity(&self, command: &Command, caller: &ReplyTo, born: HostTime) -> Validity {
         if self.machine.level() < Level::IN_TIME {
             return Validity::ALWAYS;
         }
         let agreed = self.agreed_time();
-        let left = REQUEST_PATIENCE.saturating_sub(self.now.since(born));
+        let left = REQUEST_TIMEOUT.saturating_sub(self.now.since(born));
         let renews = matches!(command.operation, Operation::Renew { .. });
         let counts_renewals = self.machine.level() >= Level::SENDER_TIME;
-        let known = self.machine.shared().mark().change;
+        let known = self.machine.shared_config().version().change;
         Validity {
             until: agreed.plus(left).min(caller.deadline.time()),
             // No lease has this end, so the earlier rules never shorten one.
@@ -368,34 +374,34 @@ impl Node {
 
     /// Handles a command that reached the log too late and changed nothing. Its caller is still
     /// connected, so it is proposed again if there is time, and if the caller still has the right.
-    pub(super) fn ask_again(&mut self, tag: Tag, waiting: &ProposedCommand) {
+    pub(super) fn repropose_late_command(&mut self, tag: Tag, waiting: &ProposedCommand) {
         let (caller, born) = (&waiting.caller, waiting.born);
         let request = caller.to_check.as_ref();
-        let checked = request.map(|request| self.check_again(request));
-        let is_in_time = self.now.since(born) < REQUEST_PATIENCE;
+        let checked = request.map(|request| self.recheck_request(request));
+        let is_in_time = self.now.since(born) < REQUEST_TIMEOUT;
         match (checked, log_codec::decode(&waiting.command)) {
-            (Some(Err(stop)), _) => self.stop(tag, caller.zone, stop),
+            (Some(Err(stop)), _) => self.reject(tag, caller.zone, stop),
             _ if caller.deadline.time() < self.machine.stamp() => {
-                self.stop(tag, caller.zone, self.late().into());
+                self.reject(tag, caller.zone, self.late_failure().into());
             }
             (_, Ok(command)) if is_in_time => {
-                self.propose_in_time(command, caller.clone(), born);
+                self.propose_with_deadline(command, caller.clone(), born);
             }
-            _ => self.stop(tag, caller.zone, Failure::NoQuorum.into()),
+            _ => self.reject(tag, caller.zone, Failure::NoQuorum.into()),
         }
     }
 
     /// Checks a request as if it were new, but writes only a refusal to the audit log.
-    fn check_again(&mut self, request: &Request) -> Result<(), RejectReason> {
+    fn recheck_request(&mut self, request: &Request) -> Result<(), RejectReason> {
         self.authorize_unlogged(request)?;
         // `authorize` passes what `plan` refuses.
         let by = (&request.identity(), request.zone);
-        self.plan(by, request.ask.clone()).map(drop)
+        self.plan_request(by, request.ask.clone()).map(drop)
     }
 
     /// Proposes a command of this server's own, for example for a caller that disconnected. No
     /// caller waits for the answer, but the command is repeated until there is one.
-    pub(super) fn order(&mut self, zone: ZoneId, operation: Operation) {
+    pub(super) fn propose_internal(&mut self, zone: ZoneId, operation: Operation) {
         let command_id = self.pending.next_command_id();
         let command = Command {
             zone,
@@ -426,7 +432,7 @@ impl Node {
         self.replica.propose([proposal]);
     }
 
-    fn read(
+    fn begin_linearizable_read(
         &mut self,
         tag: Tag,
         (identity, zone): (&Identity, ZoneId),
@@ -437,7 +443,7 @@ impl Node {
             return Err(Failure::Busy);
         }
         self.reads
-            .ask(tag, (identity.clone(), zone), query, self.now);
+            .add_query(tag, (identity.clone(), zone), query, self.now);
         Ok(())
     }
 }
@@ -456,7 +462,7 @@ pub(super) enum RejectReason {
 }
 
 /// The client as the log knows it. The request keys of different users never collide.
-fn client_of(user: &[u8], client: RetryIdentity) -> RetryIdentity {
+fn user_scoped_client(user: &[u8], client: RetryIdentity) -> RetryIdentity {
     match client {
         RetryIdentity::Key(id) if !user.is_empty() => RetryIdentity::Key(id.of_user(user)),
         RetryIdentity::Key(_) | RetryIdentity::Session { .. } | RetryIdentity::None => client,

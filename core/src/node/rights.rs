@@ -1,7 +1,7 @@
 //! Checks whether a client may do what it asks for.
 //!
 //! Each request passes [`Node::authorize`] first, and no other place decides. Lists, histories and
-//! watches need any right to read. Their answers contain only what [`Node::sight`] reaches at that
+//! watches need any right to read. Their answers contain only what [`Node::visible_locks`] reaches at that
 //! moment.
 //!
 //! Rights are checked before the log, so that a refusal costs no round. A request that a change of
@@ -69,11 +69,11 @@ struct Denial {
     said: Option<Reply>,
 }
 
-fn locks<'a>(verb: Verb, named: impl IntoIterator<Item = &'a Key>) -> RequiredRight<'a> {
-    with(verb, named, [])
+fn right_for_locks<'a>(verb: Verb, named: impl IntoIterator<Item = &'a Key>) -> RequiredRight<'a> {
+    right_for_targets(verb, named, [])
 }
 
-fn with<'a>(
+fn right_for_targets<'a>(
     verb: Verb,
     named: impl IntoIterator<Item = &'a Key>,
     found: impl IntoIterator<Item = LockOwnerRef>,
@@ -85,23 +85,23 @@ fn with<'a>(
     }
 }
 
-fn need(ask: &ClientRequest) -> RequiredRight<'_> {
+fn right_for_request(ask: &ClientRequest) -> RequiredRight<'_> {
     schema!(needs [match ask] {
-        ClientRequest::Acquire(acquire) => locks(Verb::Lock, acquire.parts.iter().map(|part| &part.key)),
+        ClientRequest::Acquire(acquire) => right_for_locks(Verb::Lock, acquire.parts.iter().map(|part| &part.key)),
         ClientRequest::Convert(convert) => {
             let keys = convert.parts.iter().map(|part| &part.key);
-            with(Verb::Lock, keys, [LockOwnerRef::Grant(convert.fence)])
+            right_for_targets(Verb::Lock, keys, [LockOwnerRef::Grant(convert.fence)])
         }
-        ClientRequest::Write { write, .. } => locks(Verb::Lock, [&write.key]),
-        ClientRequest::Force(force) => with(Verb::Force, [&force.key], [LockOwnerRef::Grant(force.fence)]),
-        ClientRequest::Kill(kill) => with(Verb::Force, [], [LockOwnerRef::Session(kill.session)]),
-        ClientRequest::Admin(Admin::Configure(configure)) => need_of_change(&configure.change),
+        ClientRequest::Write { write, .. } => right_for_locks(Verb::Lock, [&write.key]),
+        ClientRequest::Force(force) => right_for_targets(Verb::Force, [&force.key], [LockOwnerRef::Grant(force.fence)]),
+        ClientRequest::Kill(kill) => right_for_targets(Verb::Force, [], [LockOwnerRef::Session(kill.session)]),
+        ClientRequest::Admin(Admin::Configure(configure)) => right_for_change(&configure.change),
         ClientRequest::Admin(Admin::HandOver { .. } | Admin::Unheard(_)) => {
             RequiredRight::Everything(Verb::Admin)
         }
         ClientRequest::Read(query) | ClientRequest::Stale(query) => right_for_query(query),
-        ClientRequest::Watch(watch) => need_of_watch(&watch.what),
-        ClientRequest::Explain { ask, .. } | ClientRequest::Elsewhere { ask, .. } => need(ask),
+        ClientRequest::Watch(watch) => right_for_watch(&watch.what),
+        ClientRequest::Explain { ask, .. } | ClientRequest::Elsewhere { ask, .. } => right_for_request(ask),
         ClientRequest::ReportFailure { .. } => RequiredRight::Identity,
         // A session is proved by its secret.
         ClientRequest::Resume { .. } | ClientRequest::Servers | ClientRequest::Me => RequiredRight::Identity,
@@ -112,12 +112,14 @@ fn right_for_query(query: &Query) -> RequiredRight<'_> {
     match query {
         Query::Config => RequiredRight::Everything(Verb::Read),
         Query::Snapshot => RequiredRight::Everything(Verb::Admin),
-        Query::Inspect { key } => locks(Verb::Read, [key]),
-        Query::Verify(verify) => locks(Verb::Read, [&verify.key]),
-        Query::Events(query) => need_of_scope(&query.of),
-        Query::Position { ticket } => with(Verb::Read, [], [LockOwnerRef::Ticket(*ticket)]),
-        Query::List(_) | Query::Sessions(_) | Query::Waiting(_) => locks(Verb::Read, []),
-        Query::Limits(_) | Query::Items(_) | Query::Queues(_) => locks(Verb::Read, []),
+        Query::Inspect { key } => right_for_locks(Verb::Read, [key]),
+        Query::Verify(verify) => right_for_locks(Verb::Read, [&verify.key]),
+        Query::Events(query) => right_for_scope(&query.of),
+        Query::Position { ticket } => {
+            right_for_targets(Verb::Read, [], [LockOwnerRef::Ticket(*ticket)])
+        }
+        Query::List(_) | Query::Sessions(_) | Query::Waiting(_) => right_for_locks(Verb::Read, []),
+        Query::Limits(_) | Query::Items(_) | Query::Queues(_) => right_for_locks(Verb::Read, []),
         // Proved by the secret of the session.
         Query::SessionContents { .. } => RequiredRight::Identity,
         // Made by servers for a request that has passed this check already.
@@ -125,23 +127,25 @@ fn right_for_query(query: &Query) -> RequiredRight<'_> {
     }
 }
 
-fn need_of_watch(what: &Watched) -> RequiredRight<'_> {
+fn right_for_watch(what: &Watched) -> RequiredRight<'_> {
     match what {
-        Watched::Locks(query) => need_of_scope(&query.of),
-        Watched::Position { ticket, .. } => with(Verb::Read, [], [LockOwnerRef::Ticket(*ticket)]),
+        Watched::Locks(query) => right_for_scope(&query.of),
+        Watched::Position { ticket, .. } => {
+            right_for_targets(Verb::Read, [], [LockOwnerRef::Ticket(*ticket)])
+        }
     }
 }
 
-fn need_of_scope(scope: &Scope) -> RequiredRight<'_> {
+fn right_for_scope(scope: &Scope) -> RequiredRight<'_> {
     match scope {
-        Scope::Lock(key) => locks(Verb::Read, [key]),
-        Scope::Locks { .. } => locks(Verb::Read, []),
+        Scope::Lock(key) => right_for_locks(Verb::Read, [key]),
+        Scope::Locks { .. } => right_for_locks(Verb::Read, []),
     }
 }
 
 /// The right for a change of the configuration. To let a server in gives it the cluster's secret,
 /// so it needs that secret.
-const fn need_of_change(change: &Change) -> RequiredRight<'_> {
+const fn right_for_change(change: &Change) -> RequiredRight<'_> {
     match change {
         Change::Add(_)
         | Change::Replace { .. }
@@ -168,7 +172,7 @@ const fn need_of_change(change: &Change) -> RequiredRight<'_> {
 
 /// The user whose rights decide about a request. What keeps a lock needs only the right of the
 /// service, also if that has limits: a limit refuses new claims and ends no lock.
-fn decided_as<'a>(user: &'a str, ask: &ClientRequest) -> &'a str {
+fn effective_user<'a>(user: &'a str, ask: &ClientRequest) -> &'a str {
     let keeps = matches!(
         ask.inner(),
         ClientRequest::Renew { .. } | ClientRequest::KeepAlive { .. }
@@ -179,12 +183,12 @@ fn decided_as<'a>(user: &'a str, ask: &ClientRequest) -> &'a str {
 impl Request {
     /// Whether the request is allowed by an API key or a rule, which an admin can remove.
     pub(super) fn depends_on_rights(&self) -> bool {
-        self.is_of_users()
+        self.is_from_user()
             && !self.ask.is_read()
-            && !matches!(need(&self.ask), RequiredRight::Identity)
+            && !matches!(right_for_request(&self.ask), RequiredRight::Identity)
     }
 
-    const fn is_of_users(&self) -> bool {
+    const fn is_from_user(&self) -> bool {
         matches!(
             self.principal,
             Principal::Key(_) | Principal::Certificate(_)
@@ -196,7 +200,7 @@ impl Request {
 /// cluster's secret, outlast the trial, so these are always enforced.
 fn may_be_waived(ask: &ClientRequest) -> bool {
     matches!(
-        need(ask),
+        right_for_request(ask),
         RequiredRight::Identity
             | RequiredRight::Locks { .. }
             | RequiredRight::Everything(Verb::Read)
@@ -206,15 +210,15 @@ fn may_be_waived(ask: &ClientRequest) -> bool {
 impl Node {
     /// Returns the user's name for the log, or the answer that refuses the request.
     pub(super) fn authorize(&mut self, request: &Request) -> Result<Bytes, RejectReason> {
-        self.check_session(request)?;
-        let is_of_users = request.is_of_users();
-        let may_be_outdated = is_of_users && !self.knows_users();
+        self.check_session_rights(request)?;
+        let is_of_users = request.is_from_user();
+        let may_be_outdated = is_of_users && !self.has_current_users();
         let is_stale = matches!(request.ask, ClientRequest::Stale(_));
-        if may_be_outdated && !is_stale && !self.knew_users() {
+        if may_be_outdated && !is_stale && !self.had_current_users() {
             return Err(Failure::NoQuorum.into());
         }
-        let rights = self.machine.shared().rights();
-        let user = self.user(request.principal);
+        let rights = self.machine.shared_config().rights();
+        let user = self.authenticate(request.principal);
         // The API key may be newer than this configuration, and a client would discard it after a
         // refusal.
         if may_be_outdated && matches!(user, Err(Unauthenticated::UnknownKey)) {
@@ -225,7 +229,7 @@ impl Node {
             Err(why) => {
                 // A client that sent no proof is not worth a line in the audit log.
                 if why != Unauthenticated::Nothing {
-                    self.report(audit_log::note(request, AuditReason::Unknown(why)));
+                    self.report_event(audit_log::audit_event(request, AuditReason::Unknown(why)));
                 }
                 return Err(Failure::Unauthenticated(why).into());
             }
@@ -248,18 +252,23 @@ impl Node {
             User::Local | User::Itself => return Ok(Bytes::new()),
         };
         let identity = request.identity();
-        identity.check(name).map_err(Failure::Invalid)?;
-        let name = identity.name(name);
-        let logged = Bytes::copy_from_slice(identity.name(user.name()).as_bytes());
+        identity.check_delegation(name).map_err(Failure::Invalid)?;
+        let name = identity.effective_name(name);
+        let logged = Bytes::copy_from_slice(identity.effective_name(user.name()).as_bytes());
         let judged = self.check_rights((&name, &identity), request.zone, &request.ask);
-        let zone = self.machine.shared().zones().get(&request.zone);
+        let zone = self.machine.shared_config().zones().get(&request.zone);
         let (finding, result) = match judged {
-            Ok(()) if !is_done && self.may_come((&name, request.zone), &request.ask) => {
+            Ok(())
+                if !is_done && self.may_name_unapplied_id((&name, request.zone), &request.ask) =>
+            {
                 return Err(RejectReason::UnknownNumber(Box::new(request.clone())));
             }
             Ok(()) => {
                 let zone = zone.map_or("", |zone| &zone.name);
-                (audit_log::allowed(request, &name, zone), Ok(logged))
+                (
+                    audit_log::audit_reason_if_allowed(request, &name, zone),
+                    Ok(logged),
+                )
             }
             Err(no) if is_done => {
                 let is_told = enforcement == Enforcement::Warn;
@@ -280,24 +289,26 @@ impl Node {
             }
         };
         if let Some(finding) = finding {
-            self.report(audit_log::note(request, finding));
+            self.report_event(audit_log::audit_event(request, finding));
         }
         result
     }
 
     /// Whether this server knows the current users. After a start or a network failure it would
     /// refuse new users, and accept removed ones.
-    fn knows_users(&self) -> bool {
-        self.replica.leader().is_some() && self.knew_users()
+    fn has_current_users(&self) -> bool {
+        self.replica.leader().is_some() && self.had_current_users()
     }
 
     /// Whether this server knew the current users until it lost the leader a moment ago. A request
     /// that the known rights allow then waits for the next leader. If it was cut off and the rights
     /// have changed, the log refuses the request.
-    fn knew_users(&self) -> bool {
-        self.was_led_lately()
-            && self.machine.applied() >= self.readiness.begun_at()
-            && !self.readiness.knows_newer(self.now, self.machine.shared())
+    fn had_current_users(&self) -> bool {
+        self.had_leader_recently()
+            && self.machine.applied() >= self.readiness.start_slot()
+            && !self
+                .readiness
+                .has_newer_config(self.now, self.machine.shared_config())
     }
 
     fn check_rights(
@@ -306,12 +317,12 @@ impl Node {
         zone: ZoneId,
         ask: &ClientRequest,
     ) -> Result<(), Box<Denial>> {
-        let shared = self.machine.shared();
+        let shared = self.machine.shared_config();
         let (zone, zone_name) = if let ClientRequest::Elsewhere { zone, .. } = ask {
             // For a zone that does not exist, only rules for all zones count.
             (None, zone.clone())
         } else {
-            (Some(zone), self.name_of(zone))
+            (Some(zone), self.zone_name(zone))
         };
         let no = |verb, target, said| {
             let forbidden = Forbidden {
@@ -322,12 +333,15 @@ impl Node {
             };
             Err(Box::new(Denial { forbidden, said }))
         };
-        let (verb, named, found) = match self.need_of((user, identity), zone, ask) {
+        let (verb, named, found) = match self.required_right((user, identity), zone, ask) {
             RequiredRight::Identity => return Ok(()),
             RequiredRight::Secret if identity.principal == Principal::Root => return Ok(()),
             RequiredRight::Secret => return no(Verb::Admin, DeniedTarget::LetIn, None),
             RequiredRight::Everything(verb) => {
-                let may = shared.rights().reach(user, verb, None).has_all();
+                let may = shared
+                    .rights()
+                    .permitted_locks(user, verb, None)
+                    .contains_all();
                 return if may {
                     Ok(())
                 } else {
@@ -336,10 +350,13 @@ impl Node {
             }
             RequiredRight::Locks { verb, named, found } => (verb, named, found),
         };
-        let reach = shared.rights().reach(decided_as(user, ask), verb, zone);
+        let reach = shared
+            .rights()
+            .permitted_locks(effective_user(user, ask), verb, zone);
         let is_barred = |key: &&Key| {
-            !reach.has(key.as_bytes())
-                || ask.inner().is_counted() && key.is_private_for(user, shared.rights(), &reach)
+            !reach.contains(key.as_bytes())
+                || ask.inner().is_rate_limited()
+                    && key.is_private_for(user, shared.rights(), &reach)
         };
         if let Some(key) = named.into_iter().find(is_barred) {
             return no(verb, DeniedTarget::Lock(key.clone()), None);
@@ -347,10 +364,10 @@ impl Node {
         if reach.is_empty() {
             return no(verb, DeniedTarget::AnyLock, None);
         }
-        let Some(zone) = zone.filter(|_| !reach.has_all()) else {
+        let Some(zone) = zone.filter(|_| !reach.contains_all()) else {
             return Ok(());
         };
-        match self.beyond_reach((user, identity), (zone, &reach), found, ask) {
+        match self.find_denied_target((user, identity), (zone, &reach), found, ask) {
             Some((target, said)) => no(verb, target, said),
             None => Ok(()),
         }
@@ -358,7 +375,7 @@ impl Node {
 
     /// What a request would affect outside of `reach`, by the claims and sessions that it names. With
     /// it comes the answer for a user who may not know of that.
-    fn beyond_reach(
+    fn find_denied_target(
         &self,
         (user, identity): (&str, &Identity),
         (zone, reach): (ZoneId, &PermittedLocks<'_>),
@@ -366,16 +383,17 @@ impl Node {
         ask: &ClientRequest,
     ) -> Option<(DeniedTarget, Option<Reply>)> {
         let (found, lock) = found.into_iter().find_map(|found| {
-            let lock = self.lock_beyond(reach, zone, found);
+            let lock = self.find_lock_out_of_scope(reach, zone, found);
             let is_beyond = lock.is_some() || self.is_idle_session(zone, found);
-            (is_beyond && self.knows((identity, zone), found, ask)).then_some((found, lock))
+            (is_beyond && self.has_grant_proof((identity, zone), found, ask))
+                .then_some((found, lock))
         })?;
-        let rights = self.machine.shared().rights();
-        let sees = rights.reach(user, Verb::Read, Some(zone));
+        let rights = self.machine.shared_config().rights();
+        let sees = rights.permitted_locks(user, Verb::Read, Some(zone));
         Some(match lock {
-            Some(lock) if sees.has(lock.as_bytes()) => (DeniedTarget::Lock(lock), None),
-            None if sees.has_all() => (DeniedTarget::OtherLock, None),
-            Some(_) | None => (DeniedTarget::OtherLock, self.as_if_unknown(found, ask)),
+            Some(lock) if sees.contains(lock.as_bytes()) => (DeniedTarget::Lock(lock), None),
+            None if sees.contains_all() => (DeniedTarget::OtherLock, None),
+            Some(_) | None => (DeniedTarget::OtherLock, self.not_found_reply(found, ask)),
         })
     }
 
@@ -385,13 +403,15 @@ impl Node {
         let LockOwnerRef::Session(id) = found else {
             return false;
         };
-        self.machine.lock_besides(zone, found, |_| false).is_none()
+        self.machine
+            .find_unmatched_lock(zone, found, |_| false)
+            .is_none()
             && (self.machine.session_view(zone, id, self.machine.stamp())).is_some()
     }
 
     /// The right that a request of this user needs. Users may cancel their own claims without any
     /// right. To cancel the claim of another client, they need the right to take locks from others.
-    fn need_of<'a>(
+    fn required_right<'a>(
         &self,
         (user, identity): (&str, &Identity),
         zone: Option<ZoneId>,
@@ -399,11 +419,11 @@ impl Node {
     ) -> RequiredRight<'a> {
         if let ClientRequest::Admin(Admin::Configure(configure)) = ask.inner()
             && let Change::Role { node, .. } = configure.change
-            && self.machine.shared().awaits_approval(node)
+            && self.machine.shared_config().awaits_approval(node)
         {
             return RequiredRight::Secret; // below level 3 this admits the server
         }
-        let mut need = need(ask);
+        let mut need = right_for_request(ask);
         let (ClientRequest::Cancel { ticket }, Some(zone)) = (ask.inner(), zone) else {
             return need;
         };
@@ -414,9 +434,9 @@ impl Node {
             return RequiredRight::Identity;
         }
         if let RequiredRight::Locks { verb, .. } = &mut need
-            && self.machine.ticket(zone, *ticket).is_some()
+            && self.machine.ticket_view(zone, *ticket).is_some()
             // A claim on hidden locks gets the same answer as one that never existed.
-            && !self.hides((identity, zone), *ticket)
+            && !self.is_ticket_hidden((identity, zone), *ticket)
         {
             *verb = Verb::Force;
         }
@@ -424,33 +444,38 @@ impl Node {
     }
 
     /// The name of a zone. Empty if the zone does not exist.
-    fn name_of(&self, zone: ZoneId) -> String {
-        let zone = self.machine.shared().zones().get(&zone);
+    fn zone_name(&self, zone: ZoneId) -> String {
+        let zone = self.machine.shared_config().zones().get(&zone);
         zone.map(|zone| zone.name.clone()).unwrap_or_default()
     }
 
     /// Whether a request that names a grant has its token and one of its locks. For a client that
     /// guesses, the grant of another client looks like none. The request is refused later for its
     /// wrong proof.
-    fn knows(&self, by: (&Identity, ZoneId), found: LockOwnerRef, ask: &ClientRequest) -> bool {
+    fn has_grant_proof(
+        &self,
+        by: (&Identity, ZoneId),
+        found: LockOwnerRef,
+        ask: &ClientRequest,
+    ) -> bool {
         let ask = ask.inner();
-        let is_of_named = || match need(ask) {
+        let is_of_named = || match right_for_request(ask) {
             RequiredRight::Locks { named, .. } => {
                 let mut named = named.into_iter();
-                named.any(|key| self.machine.is_of(by.1, found, key))
+                named.any(|key| self.machine.is_grant_of_key(by.1, found, key))
             }
             RequiredRight::Identity | RequiredRight::Everything(_) | RequiredRight::Secret => false,
         };
         let is_grant = matches!(found, LockOwnerRef::Grant(_));
-        (!is_grant || is_of_named()) && self.plan(by, ask.clone()).is_ok()
+        (!is_grant || is_of_named()) && self.plan_request(by, ask.clone()).is_ok()
     }
 }
 
 /// Removes from a refusal what the client may not see. In a cycle of claims that wait for each
 /// other, only the first step is about a lock that the client named.
-pub(super) fn leave_out_others(refusal: &mut Refusal, sight: &PermittedLocks<'_>) {
+pub(super) fn redact_refusal(refusal: &mut Refusal, sight: &PermittedLocks<'_>) {
     if let Refusal::Deadlock { by } = refusal
-        && !sight.has_all()
+        && !sight.contains_all()
     {
         by.truncate(1);
     }
@@ -458,8 +483,8 @@ pub(super) fn leave_out_others(refusal: &mut Refusal, sight: &PermittedLocks<'_>
 
 /// Removes from a lock's view what the reader may not see, which are the other locks of its
 /// holders.
-pub(super) fn leave_out(view: &mut LockView, sight: &PermittedLocks<'_>) {
+pub(super) fn redact_lock_view(view: &mut LockView, sight: &PermittedLocks<'_>) {
     for holder in &mut view.holders {
-        holder.others.retain(|key| sight.has(key.as_bytes()));
+        holder.others.retain(|key| sight.contains(key.as_bytes()));
     }
 }

@@ -119,7 +119,7 @@ impl Disk {
         }
         let starts = best
             .iter()
-            .filter_map(|(slot, found)| found.entry.start_at(*slot));
+            .filter_map(|(slot, found)| found.entry.leader_start_at(*slot));
         let started = starts.max().unwrap_or_default();
         let followed = self.records.iter().filter_map(|record| match record {
             Record::Accepted { ballot, .. } => Some(*ballot),
@@ -208,18 +208,21 @@ struct World {
 
 impl World {
     fn new(size: u64) -> Self {
-        Self::made(size, None)
+        Self::with_default_limits(size, None)
     }
 
-    fn preferring(leader_at: &'static str, node: u64, place: &'static str) -> Self {
-        Self::made(3, Some((leader_at, node, place)))
+    fn with_preferred_leader(leader_at: &'static str, node: u64, place: &'static str) -> Self {
+        Self::with_default_limits(3, Some((leader_at, node, place)))
     }
 
-    fn made(size: u64, preferred: Option<(&'static str, u64, &'static str)>) -> Self {
-        Self::limited(size, preferred, NodeLimits::default())
+    fn with_default_limits(
+        size: u64,
+        preferred: Option<(&'static str, u64, &'static str)>,
+    ) -> Self {
+        Self::with_limits(size, preferred, NodeLimits::default())
     }
 
-    fn limited(
+    fn with_limits(
         size: u64,
         preferred: Option<(&'static str, u64, &'static str)>,
         limits: NodeLimits,
@@ -259,13 +262,13 @@ impl World {
     fn start(&mut self, node: u64) {
         let genesis = self.config(1).shared().clone();
         let me = NodeId::new(node);
-        let config = Config::seen_by(me, genesis.clone(), genesis.membership());
+        let config = Config::with_membership(me, genesis.clone(), genesis.membership());
         let recovered = self.disks.get_mut(&node).unwrap().recovered();
         let secrets = Secrets::new([7; 32]);
         let floor = Fence::new(1 << 20);
         let node_new = Node::boot(
             &config,
-            InitialState::of(&config, floor),
+            InitialState::from_config(&config, floor),
             recovered,
             self.disks[&node].restored(self.limits.machine, &config),
             &secrets,
@@ -274,7 +277,7 @@ impl World {
         );
         let node_new = node_new.with_limits(self.limits);
         let node_new = node_new.with_stored_level(self.disks[&node].level);
-        self.slowness.forget(node);
+        self.slowness.drop_pending_writes(node);
         self.nodes.insert(node, node_new);
     }
 
@@ -290,11 +293,11 @@ impl World {
                 leader_location: leader_at.into(),
                 ..Policy::default()
             });
-            let seen = shared.mark().change;
+            let seen = shared.version().change;
             let next = shared.apply(Slot::new(1), ClusterTime::ZERO, "", seen, &change);
             shared = next.unwrap();
         }
-        Config::of(NodeId::new(node), shared).unwrap()
+        Config::from_shared(NodeId::new(node), shared).unwrap()
     }
 
     fn step(&mut self, node: u64, input: Input) {
@@ -321,9 +324,12 @@ impl World {
                         through = number;
                     }
                     Output::Promise { ballot, membership }
-                        if self
-                            .slowness
-                            .promise(node, self.now, ballot, membership.as_ref()) => {}
+                        if self.slowness.delay_promise(
+                            node,
+                            self.now,
+                            ballot,
+                            membership.as_ref(),
+                        ) => {}
                     Output::Promise { ballot, membership } => {
                         disk.promised = ballot;
                         disk.membership = membership.or(disk.membership.take());
@@ -342,7 +348,9 @@ impl World {
                     | Output::SnapshotAbandoned
                     | Output::SnapshotDone { .. }
                     | Output::Truncate { .. }
-                    | Output::LoadChunk { .. } => inputs.extend(disk.snapshot(output)),
+                    | Output::LoadChunk { .. } => {
+                        inputs.extend(disk.handle_snapshot_output(output))
+                    }
                     Output::Retire(_) => {}
                     Output::Configured { config } => self.configured.push((node, *config)),
                     Output::Event(note) => self.notes.push((node, note)),
@@ -356,7 +364,7 @@ impl World {
                 return self.start(node);
             }
             let is_stored = through > RecordNo::new(0) && self.hung != Some(node);
-            if is_stored && !self.slowness.store(node, self.now, through) {
+            if is_stored && !self.slowness.delay_records(node, self.now, through) {
                 inputs.push_back(Input::Durable { through });
             }
             if inputs.is_empty() {
@@ -409,7 +417,7 @@ impl World {
         self.deliver();
         while self.now < end {
             let wakes = self.nodes.values().filter_map(Node::wake_at);
-            let wakes = wakes.chain(self.slowness.wakes());
+            let wakes = wakes.chain(self.slowness.wake_times());
             let next = wakes.min().unwrap_or(end).clamp(self.now, end);
             self.now = next;
             let due: Vec<u64> = self
@@ -421,7 +429,7 @@ impl World {
             for node in due {
                 self.step(node, Input::Tick);
             }
-            self.end_syncs();
+            self.complete_syncs();
             self.deliver();
             self.audit();
         }
@@ -455,7 +463,7 @@ impl World {
         }
     }
 
-    fn ask(&mut self, node: u64, client: RetryIdentity, ask: ClientRequest) -> Tag {
+    fn submit(&mut self, node: u64, client: RetryIdentity, ask: ClientRequest) -> Tag {
         let (tag, input) = self.request(client, ask);
         self.step(node, input);
         self.deliver();
@@ -500,7 +508,7 @@ impl World {
 }
 
 /// The caller of a request disconnects.
-fn gone(tag: Tag) -> Input {
+fn caller_gone(tag: Tag) -> Input {
     let returns = false;
     Input::Gone { tag, returns }
 }

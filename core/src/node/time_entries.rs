@@ -14,17 +14,17 @@ impl Node {
     /// The leader writes an entry when a deadline has passed, and from time to time while one is
     /// pending. It writes none while another entry is on its way, since that carries a timestamp
     /// too.
-    pub(super) fn want_stamp(&mut self) {
-        let Some(stamp) = self.replica.stamp(self.now) else {
+    pub(super) fn request_time_entry_if_due(&mut self) {
+        let Some(stamp) = self.replica.leader_time(self.now) else {
             return;
         };
         let is_settled = self.replica.accepted() == self.machine.applied();
-        if is_settled && self.stamp_due().is_some_and(|due| due <= stamp) {
-            self.replica.want_entry();
+        if is_settled && self.time_entry_due_at().is_some_and(|due| due <= stamp) {
+            self.replica.request_entry();
         }
     }
 
-    fn stamp_due(&self) -> Option<ClusterTime> {
+    fn time_entry_due_at(&self) -> Option<ClusterTime> {
         let (deadline, last) = (self.machine.next_deadline()?, self.machine.stamp());
         // Below that level a backlog holds up all zones, so it must end as soon as possible.
         if deadline == last && self.machine.level() >= Level::SENDER_TIME {
@@ -38,7 +38,7 @@ impl Node {
     /// the leader checks again.
     pub(super) fn expiry_wake_at(&self) -> Option<HostTime> {
         let is_settled = self.replica.accepted() == self.machine.applied();
-        let (due, (stamp, at)) = (self.stamp_due()?, self.replica.stamp_read()?);
+        let (due, (stamp, at)) = (self.time_entry_due_at()?, self.replica.last_leader_time()?);
         let wait = due.since(stamp).max(Duration::from_millis(1));
         is_settled.then(|| at.plus(wait).max(self.now.plus(Duration::from_millis(1))))
     }

@@ -51,7 +51,7 @@ impl Watches {
         self.watchers.len()
     }
 
-    pub(super) fn has(&self, tag: Tag) -> bool {
+    pub(super) fn contains(&self, tag: Tag) -> bool {
         self.watchers.get(tag).is_some()
     }
 
@@ -65,25 +65,27 @@ impl Watches {
     }
 
     /// At most so many of the watchers.
-    pub(super) fn first(&self, most: usize) -> Vec<Tag> {
-        self.watchers.first(most)
+    pub(super) fn first_tags(&self, most: usize) -> Vec<Tag> {
+        self.watchers.first_tags(most)
     }
 
     /// Checks what must hold between steps.
     pub(super) fn audit(&self) -> Result<(), &'static str> {
         let is_planned = !self.watchers.has_due() || self.resume_at.is_some();
-        let is_sound = self.watchers.is_sound() && is_planned;
+        let is_sound = self.watchers.is_consistent() && is_planned;
         is_sound.then_some(()).ok_or("a watcher is found")
     }
 
     pub(super) fn wake_at(&self) -> Option<HostTime> {
-        let end = self.watchers.first_end().map(|(end, _)| end);
-        let many = self.many_due_at.filter(|_| !self.watchers.are_many_due());
+        let end = self.watchers.next_timeout().map(|(end, _)| end);
+        let many = self
+            .many_due_at
+            .filter(|_| !self.watchers.has_multi_lock_due());
         [end, many, self.resume_at].into_iter().flatten().min()
     }
 
     /// Removes a watcher. Its search, if any, must be removed too.
-    pub(super) fn gone(&mut self, tag: Tag) {
+    pub(super) fn remove(&mut self, tag: Tag) {
         self.watchers.remove(tag);
     }
 
@@ -117,8 +119,8 @@ impl Node {
 
     /// Gives a watcher its last answer.
     pub(super) fn end_watch(&mut self, tag: Tag, reply: Reply) {
-        self.watches.gone(tag);
-        self.reads.gone(tag);
+        self.watches.remove(tag);
+        self.reads.remove_caller(tag);
         self.reply(tag, reply);
     }
 
@@ -138,23 +140,23 @@ impl Node {
         let Some(watcher) = self.watches.watchers.get(tag) else {
             return;
         };
-        if !watcher.has_waited() && (self.lacks_leader() || !self.was_led_lately()) {
+        if !watcher.has_waited() && (self.lacks_leader() || !self.had_leader_recently()) {
             // Other servers may know more events.
             return self.end_watch(tag, Reply::Failed(Failure::NoQuorum));
         }
         let is_behind = self.machine.has_events_after(watcher.by.1, upto);
         let watchers = &mut self.watches.watchers;
-        watchers.advance(tag, upto);
+        watchers.advance_cursor(tag, upto);
         watchers.begin_wait(tag, self.now);
         if is_behind {
             watchers.make_due(tag);
-            self.plan_due_watchers();
+            self.schedule_due_watchers();
         } else {
             watchers.make_idle(tag);
         }
     }
 
-    fn plan_due_watchers(&mut self) {
+    fn schedule_due_watchers(&mut self) {
         if self.watches.watchers.has_due() {
             let soon = self.now.plus(CHECK_PAUSE);
             self.watches.resume_at.get_or_insert(soon);
@@ -170,26 +172,28 @@ impl Node {
                 self.watches.spent += 1;
                 continue;
             };
-            let (checked, visits) = self.machine.count_visits(|| self.check(watcher));
+            let (checked, visits) = self
+                .machine
+                .measure_visits(|| self.check_watcher_events(watcher));
             self.watches.spent += CHECK_WORK + visits;
             match checked {
                 WatcherCheck::Answer(reply) => self.end_watch(tag, reply),
                 WatcherCheck::Search(query) => {
                     let (identity, zone) = watcher.by.clone();
-                    self.reply_to(tag, (&identity, zone), query, self.machine.stamp());
+                    self.serve_query(tag, (&identity, zone), query, self.machine.stamp());
                 }
                 WatcherCheck::Nothing => {
                     self.continue_watch(tag, EventId::end_of(self.machine.applied()));
                 }
             }
         }
-        self.plan_due_watchers();
+        self.schedule_due_watchers();
     }
 
-    fn check(&self, watcher: &Watcher) -> WatcherCheck {
-        let by = watcher.by();
-        let sight = self.reach_of(by, Verb::Read);
-        if let Err(why) = self.check_watcher(by, &watcher.what, sight.as_ref()) {
+    fn check_watcher_events(&self, watcher: &Watcher) -> WatcherCheck {
+        let by = watcher.requester();
+        let sight = self.permitted_locks(by, Verb::Read);
+        if let Err(why) = self.check_watcher_rights(by, &watcher.what, sight.as_ref()) {
             return WatcherCheck::Answer(Reply::Failed(why));
         }
         match &watcher.what {
@@ -201,10 +205,10 @@ impl Node {
                 }
             }
             Watched::Position { ticket, position } => {
-                let stands = self.machine.stands_at(by.1, *ticket);
-                let stands = stands.filter(|_| !self.hides(by, *ticket));
+                let stands = self.machine.position_by_id(by.1, *ticket);
+                let stands = stands.filter(|_| !self.is_ticket_hidden(by, *ticket));
                 // A ticket that this server does not know yet has no position yet.
-                if !self.machine.is_past(*ticket) || stands == Some(*position) {
+                if !self.machine.is_ticket_id_applied(*ticket) || stands == Some(*position) {
                     return WatcherCheck::Nothing;
                 }
                 WatcherCheck::Answer(self.position_reply(by, *ticket))
@@ -214,9 +218,9 @@ impl Node {
 
     fn position_reply(&self, by: (&Identity, ZoneId), ticket: TicketId) -> Reply {
         let stamp = self.machine.stamp();
-        let place = self.machine.position_moved(by.1, ticket, stamp);
-        let place = place.filter(|_| !self.hides(by, ticket));
-        match self.machine.is_past(ticket) {
+        let place = self.machine.position_view_without_eta(by.1, ticket, stamp);
+        let place = place.filter(|_| !self.is_ticket_hidden(by, ticket));
+        match self.machine.is_ticket_id_applied(ticket) {
             true => Reply::Position {
                 place,
                 slot: self.machine.applied(),
@@ -228,24 +232,24 @@ impl Node {
     }
 
     /// After entries were applied, answers the watchers of single locks now, and the others soon.
-    pub(super) fn tell_watchers(&mut self) {
+    pub(super) fn notify_watchers(&mut self) {
         let applied = EventId::end_of(self.machine.applied());
         let told = core::mem::replace(&mut self.watches.told, applied);
         let watchers = &mut self.watches.watchers;
-        if watchers.has_of_many() {
+        if watchers.has_multi_lock_watchers() {
             let soon = self.now.plus(WATCH_PAUSE);
             self.watches.many_due_at.get_or_insert(soon);
         }
-        if !watchers.has_of_one() {
+        if !watchers.has_single_lock_watchers() {
             return;
         }
         for (zone, history) in self.machine.histories() {
-            if history.forgotten() > told {
+            if history.last_forgotten() > told {
                 // More happened at once than the history holds.
                 watchers.make_locks_due(Some(zone), told);
                 continue;
             }
-            for head in history.after(told) {
+            for head in history.events_after(told) {
                 watchers.make_lock_due(zone, history.key(head), told);
             }
         }
@@ -258,16 +262,16 @@ impl Node {
         let applied = EventId::end_of(self.machine.applied());
         let told = core::mem::replace(&mut self.watches.told, applied);
         self.watches.watchers.make_locks_due(None, told);
-        self.watches.watchers.make_many_due();
+        self.watches.watchers.make_multi_lock_due();
         self.check_due_watchers();
     }
 
     pub(super) fn tick_watches(&mut self) {
         let (now, watches) = (self.now, &mut self.watches);
-        let may_begin = !watches.watchers.are_many_due();
+        let may_begin = !watches.watchers.has_multi_lock_due();
         let begins = watches.many_due_at.take_if(|at| may_begin && *at <= now);
         if begins.is_some() {
-            watches.watchers.make_many_due();
+            watches.watchers.make_multi_lock_due();
         }
         if watches
             .resume_at
@@ -278,7 +282,7 @@ impl Node {
             self.check_due_watchers();
         }
         for _ in 0..DISMISSALS_MAX {
-            let ended = self.watches.watchers.first_end();
+            let ended = self.watches.watchers.next_timeout();
             let Some((_, tag)) = ended.filter(|(end, _)| *end <= now) else {
                 break;
             };
@@ -295,7 +299,9 @@ impl Node {
         };
         let after = match &watcher.what {
             Watched::Locks(query) => query.after.unwrap_or_default(),
-            Watched::Position { ticket, .. } => return self.position_reply(watcher.by(), *ticket),
+            Watched::Position { ticket, .. } => {
+                return self.position_reply(watcher.requester(), *ticket);
+            }
         };
         let (slot, stamp) = (self.machine.applied(), self.machine.stamp());
         let page = EventPage {

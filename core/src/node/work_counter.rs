@@ -32,8 +32,8 @@ impl Node {
     ///
     /// Reads through [`Self::view`] and [`Self::audit`] count too. To measure steps alone, take the
     /// difference around them.
-    pub fn work(&self) -> u64 {
-        let counted = self.machine.visits() + self.reads.work();
+    pub fn total_work(&self) -> u64 {
+        let counted = self.machine.total_visits() + self.reads.work();
         let counted = counted + self.pending.visits() + self.watches.visits();
         self.work.0.wrapping_add(counted)
     }

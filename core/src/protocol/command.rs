@@ -158,7 +158,7 @@ impl Mode {
     /// The mode with this name. `ex` and `pr` are accepted as short names. `None` for permits,
     /// which are numbers.
     pub fn named(name: &str) -> Option<Self> {
-        Some(match &*crate::base::values::keyword(name) {
+        Some(match &*crate::base::values::normalize_keyword(name) {
             "exclusive" | "ex" | "write" => Self::Exclusive,
             "shared" | "pr" | "read" => Self::Shared,
             "nl" => Self::Null,
@@ -170,7 +170,7 @@ impl Mode {
     }
 
     /// The mode's number in hashes, with its permits and capacity. Snapshots and digests count from 1.
-    pub(crate) const fn numbers(self) -> (u8, u32, u32) {
+    pub(crate) const fn to_numbers(self) -> (u8, u32, u32) {
         match self {
             Self::Exclusive => (0, 0, 0),
             Self::Shared => (1, 0, 0),
@@ -215,7 +215,7 @@ pub enum Lifetime {
 
 impl Lifetime {
     /// The life as one number, for hashes.
-    pub(crate) const fn number(self) -> u64 {
+    pub(crate) const fn to_number(self) -> u64 {
         match self {
             Self::Lease { ttl_ms } => ttl_ms,
             Self::Static => u64::MAX,
@@ -300,7 +300,7 @@ impl Operation {
     }
 
     /// The level from which all servers know the command.
-    pub(crate) fn since(&self) -> Level {
+    pub(crate) fn required_level(&self) -> Level {
         if matches!(self, Self::Acquire(claim) if claim.parts.value().is_some()) {
             return Level::SENDER_TIME;
         }

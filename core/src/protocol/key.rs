@@ -29,15 +29,17 @@ use core::fmt;
 use sha2::{Digest, Sha256};
 
 pub use crate::base::name_pairs::QUEUE_NAME;
-pub(crate) use canonical::{PATH_START, tag_of};
+pub(crate) use canonical::{PATH_START, type_tag};
 pub use lint::NameLint;
-pub use pattern::{locks_doubt, locks_named, locks_text};
+pub use pattern::{format_pattern, lint_pattern, parse_pattern};
 pub(crate) use reserved_pairs::{
     COUNT_NAME, ITEM_NAME, SELECTOR_NAME, TAKE_NAME, TOLERATES_NAME, is_counter, is_reserved,
-    private_names, stands_alone, text_in,
+    is_standalone_name, private_names, reserved_text,
 };
 pub use reserved_pairs::{KeyKind, LIMIT_NAME, LIMITS_NAME, check_name};
-pub(crate) use text::{KeyTextReader, Quoted, is_exact, pair_list, write_pairs, write_value};
+pub(crate) use text::{
+    KeyTextReader, Quoted, is_exact_form, parse_pair_list, write_pairs, write_value,
+};
 
 mod canonical;
 mod json;
@@ -179,8 +181,8 @@ pub fn lock_id(zone: ZoneId, key: &Key) -> LockId {
 impl Key {
     /// The key of a path: any text of 1 to `NAME_BYTES_MAX` bytes.
     pub fn from_path(path: &str) -> Result<Self, KeyError> {
-        let mut out = Vec::with_capacity(canonical::len_of_path(path));
-        canonical::put_path(&mut out, path)?;
+        let mut out = Vec::with_capacity(canonical::encoded_path_len(path));
+        canonical::write_path(&mut out, path)?;
         Ok(Self(out.into()))
     }
 
@@ -191,8 +193,8 @@ impl Key {
         if path.len() > KEPT_BYTES_MAX {
             return Self::from_path(path);
         }
-        buffer.reserve(canonical::len_of_path(path));
-        canonical::put_path(buffer, path)?;
+        buffer.reserve(canonical::encoded_path_len(path));
+        canonical::write_path(buffer, path)?;
         Ok(Self(buffer.split().freeze()))
     }
 
@@ -217,11 +219,11 @@ impl Key {
         let mut out = Vec::new();
         for (name, value) in sorted {
             let is_alone = pairs.len() == 1 && name.len() > PAIR_PREFIX.len();
-            let is_special = stands_alone(name.as_bytes()) || *name == COUNT_NAME;
+            let is_special = is_standalone_name(name.as_bytes()) || *name == COUNT_NAME;
             if is_special && !(is_alone && name.starts_with(PAIR_PREFIX)) {
                 return Err(KeyError::Reserved);
             }
-            canonical::put_pair(&mut out, name, value)?;
+            canonical::write_pair(&mut out, name, value)?;
         }
         if out.len() > KEY_BYTES_MAX {
             return Err(KeyError::TooLong { len: out.len() });
@@ -264,7 +266,7 @@ impl Key {
 
     /// The pairs, ordered by name. A path is a single pair.
     pub fn pairs(&self) -> Vec<(String, Value)> {
-        canonical::pairs(&self.0)
+        canonical::decode_pairs(&self.0)
     }
 
     /// Each pair as a lock of its own. Such locks exclude other claims for one of the same pairs in
@@ -295,36 +297,36 @@ impl Key {
 
     /// Like [`Self::path`], usually without a copy.
     pub(crate) fn path_text(&self) -> Option<Cow<'_, str>> {
-        canonical::path(&self.0)
+        canonical::decode_path(&self.0)
     }
 }
 
 /// One pair in canonical form, with any name. Conditions compare with it.
-pub(crate) fn one_pair(name: &str, value: &Value) -> Result<Vec<u8>, KeyError> {
+pub(crate) fn encode_pair(name: &str, value: &Value) -> Result<Vec<u8>, KeyError> {
     let mut out = Vec::new();
-    canonical::put_pair(&mut out, name, value)?;
+    canonical::write_pair(&mut out, name, value)?;
     Ok(out)
 }
 
 /// A name as it appears in the bytes of a key.
-pub(crate) fn escaped(name: &str) -> Vec<u8> {
+pub(crate) fn escape_name(name: &str) -> Vec<u8> {
     let mut out = Vec::with_capacity(name.len());
-    canonical::put_escaped(&mut out, name.as_bytes());
+    canonical::write_escaped(&mut out, name.as_bytes());
     out
 }
 
 /// The beginning of the canonical bytes of all paths that begin with `path`.
 pub fn path_prefix(path: &str) -> Bytes {
     let mut out = Vec::with_capacity(path.len() + PATH_NAME.len() + 2);
-    canonical::put_escaped(&mut out, PATH_NAME.as_bytes());
+    canonical::write_escaped(&mut out, PATH_NAME.as_bytes());
     out.extend([0, STRING]);
-    canonical::put_escaped(&mut out, path.as_bytes());
+    canonical::write_escaped(&mut out, path.as_bytes());
     out.into()
 }
 
 impl fmt::Display for Key {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        text::write(self, f)
+        text::write_key(self, f)
     }
 }
 

@@ -1,7 +1,7 @@
 //! The group of a limit: the pairs that a claim must have, with or without their values.
 
 use crate::base::name_pairs::{BYTES, RawPair};
-use crate::protocol::key::{Key, KeyError, QUEUE_NAME, Value, pair_list, write_pairs};
+use crate::protocol::key::{Key, KeyError, QUEUE_NAME, Value, parse_pair_list, write_pairs};
 use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -20,7 +20,7 @@ const ANY: Value = Value::Bytes(Vec::new());
 
 impl RawPair<'_> {
     /// The pair of a group that accepts every value of this name.
-    pub(crate) const fn any(self) -> Self {
+    pub(crate) const fn to_wildcard(self) -> Self {
         let (tag, value) = (BYTES, &[]);
         Self { tag, value, ..self }
     }
@@ -47,7 +47,7 @@ impl Group {
     ///
     /// Fails if the text is no such list.
     pub fn from_text(text: &str) -> Result<Self, KeyError> {
-        Key::from_owned(&pair_list(text, Some(&ANY))?).map(Self)
+        Key::from_owned_pairs(&parse_pair_list(text, Some(&ANY))?).map(Self)
     }
 
     /// The pairs, ordered by name. `None` accepts every value.
@@ -85,30 +85,30 @@ impl Group {
         self.0.check_pairs(QUEUE_NAME)
     }
 
-    pub(crate) fn raw(&self) -> impl Iterator<Item = RawPair<'_>> + Clone {
-        RawPair::all(self.0.as_bytes())
+    pub(crate) fn raw_pairs(&self) -> impl Iterator<Item = RawPair<'_>> + Clone {
+        RawPair::parse_all(self.0.as_bytes())
     }
 
     /// Whether a claim with these pairs has all pairs of the group.
     pub(crate) fn applies_to(&self, pairs: &[u8]) -> bool {
-        self.raw().all(|own| {
-            let found = RawPair::named(pairs, own.name);
-            found.is_some_and(|found| own == found || own == found.any())
+        self.raw_pairs().all(|own| {
+            let found = RawPair::find(pairs, own.name);
+            found.is_some_and(|found| own == found || own == found.to_wildcard())
         })
     }
 
     /// The group of the claims to which both groups apply. `None` if there is no such claim.
-    pub(crate) fn and(&self, other: &Self) -> Option<Self> {
+    pub(crate) fn intersect(&self, other: &Self) -> Option<Self> {
         let mut all = BTreeMap::new();
-        for pair in self.raw().chain(other.raw()) {
+        for pair in self.raw_pairs().chain(other.raw_pairs()) {
             let known = all.entry(pair.name).or_insert(pair);
-            if *known == pair.any() {
+            if *known == pair.to_wildcard() {
                 *known = pair;
-            } else if pair != *known && pair != pair.any() {
+            } else if pair != *known && pair != pair.to_wildcard() {
                 return None;
             }
         }
-        let both = Key::of_raw(all.values().copied())?;
+        let both = Key::from_raw_pairs(all.values().copied())?;
         let both = Key::check(both.as_bytes()).is_ok().then_some(Self(both));
         both.filter(|both| both.check().is_ok())
     }

@@ -87,7 +87,7 @@ impl LockSet {
         if parts.is_empty() {
             return Err(PartsError::Empty);
         }
-        Ok(Self::sorted(parts.into_iter()))
+        Ok(Self::from_sorted(parts.into_iter()))
     }
 
     /// A claim for these locks, all in the same mode.
@@ -97,7 +97,7 @@ impl LockSet {
     }
 
     /// A claim from parts that are already in canonical order.
-    pub(crate) fn sorted(mut parts: impl Iterator<Item = Part>) -> Self {
+    pub(crate) fn from_sorted(mut parts: impl Iterator<Item = Part>) -> Self {
         let Some(mut first) = parts.next() else {
             panic!("a claim has a key");
         };

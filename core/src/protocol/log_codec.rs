@@ -67,7 +67,7 @@ pub enum CodecError {
 
 impl CodecError {
     /// The text for a refusal.
-    pub const fn what(&self) -> &'static str {
+    pub const fn message(&self) -> &'static str {
         match self {
             Self::Header => "the header cannot be read",
             Self::Trailing { .. } => "there are bytes after its end",
@@ -114,7 +114,7 @@ macro_rules! formats {
                     values!(put to $fields);
                     $number
                 })?)+)+
-                Operation::Acquire(acquire) => claim::put(acquire, to),
+                Operation::Acquire(acquire) => claim::write_claim(acquire, to),
             }
         }
 
@@ -124,15 +124,15 @@ macro_rules! formats {
                     values!(take from $fields);
                     Operation::$operation $shape
                 })?)+)+
-                _ => Operation::Acquire(claim::take(number, from)?),
+                _ => Operation::Acquire(claim::read_claim(number, from)?),
             })
         }
     };
 }
 
 macro_rules! values {
-    (put $to:ident ($($field:ident)+)) => { $($field.put($to);)+ };
-    (take $from:ident ($($field:ident)+)) => { $(let $field = LogField::take($from)?;)+ };
+    (put $to:ident ($($field:ident)+)) => { $($field.write_to($to);)+ };
+    (take $from:ident ($($field:ident)+)) => { $(let $field = LogField::read_from($from)?;)+ };
 }
 
 schema! { log [formats!] {{
@@ -189,13 +189,13 @@ pub(crate) fn decode_header_in<'a>(
     entry: &'a Bytes,
     command: &'a [u8],
 ) -> Result<CommandHeader<'a>, CodecError> {
-    let from = &mut FieldReader::within(entry, command);
-    let (zone, principal) = (LogField::take(from)?, from.bytes()?);
-    let (client, command_id) = (LogField::take(from)?, LogField::take(from)?);
-    let (number, body) = (u16::take(from)?, from.nested()?);
-    from.end()?;
+    let from = &mut FieldReader::new(entry, command);
+    let (zone, principal) = (LogField::read_from(from)?, from.read_bytes()?);
+    let (client, command_id) = (LogField::read_from(from)?, LogField::read_from(from)?);
+    let (number, body) = (u16::read_from(from)?, from.read_nested()?);
+    from.expect_end()?;
     let (validity, number, body) = if ENVELOPES.contains(&number)
-        && let Ok((validity, number, body)) = decode_valid(number, body)
+        && let Ok((validity, number, body)) = decode_validity(number, body)
         && !ENVELOPES.contains(&number)
     {
         (validity, number, body)
@@ -209,31 +209,35 @@ pub(crate) fn decode_header_in<'a>(
         command_id,
         validity,
         number,
-        body: body.of_format(number),
+        body: body.with_format(number),
     })
 }
 
-fn decode_valid(
+fn decode_validity(
     number: u16,
     mut from: FieldReader<'_>,
 ) -> Result<(Validity, u16, FieldReader<'_>), CodecError> {
     let validity = Validity {
-        until: LogField::take(&mut from)?,
-        follows: LogField::take(&mut from)?,
+        until: LogField::read_from(&mut from)?,
+        follows: LogField::read_from(&mut from)?,
         renewal: (number == FOLLOWING)
-            .then(|| LogField::take(&mut from))
+            .then(|| LogField::read_from(&mut from))
             .transpose()?,
         checked: match number {
-            FOLLOWING | CHECKED_UP_TO => LogField::take(&mut from)?,
-            CHECKED => Some(LogField::take(&mut from)?),
+            FOLLOWING | CHECKED_UP_TO => LogField::read_from(&mut from)?,
+            CHECKED => Some(LogField::read_from(&mut from)?),
             _ => None,
         },
         checked_fence: (number == CHECKED_UP_TO)
-            .then(|| LogField::take(&mut from))
+            .then(|| LogField::read_from(&mut from))
             .transpose()?,
     };
-    let command = (validity, LogField::take(&mut from)?, from.nested()?);
-    from.end()?;
+    let command = (
+        validity,
+        LogField::read_from(&mut from)?,
+        from.read_nested()?,
+    );
+    from.expect_end()?;
     Ok(command)
 }
 
@@ -242,10 +246,10 @@ impl CommandHeader<'_> {
     pub fn decode(&self) -> Result<Command, CodecError> {
         let mut from = self.body;
         let operation = decode_body(self.number, &mut from)?;
-        from.end()?;
+        from.expect_end()?;
         let command = Command {
             zone: self.zone,
-            principal: from.share(self.principal),
+            principal: from.to_shared_bytes(self.principal),
             client: self.client,
             command_id: self.command_id,
             validity: self.validity,
@@ -256,14 +260,16 @@ impl CommandHeader<'_> {
     }
 
     /// How many locks the command claims, if it is a claim. The body is not checked.
-    pub(crate) fn keys_claimed(&self) -> Option<u64> {
-        claim::count(self.number, self.body)
+    pub(crate) fn claimed_key_count(&self) -> Option<u64> {
+        claim::read_lock_count(self.number, self.body)
     }
 
     /// The grant that the command releases, if it is a release. The body is not checked.
-    pub(crate) fn fence_released(&self) -> Option<Fence> {
+    pub(crate) fn released_fence(&self) -> Option<Fence> {
         let mut from = matches!(self.number, RELEASE | RELEASE_ALL).then_some(self.body)?;
-        from.bytes().and_then(|_key| Fence::take(&mut from)).ok()
+        from.read_bytes()
+            .and_then(|_key| Fence::read_from(&mut from))
+            .ok()
     }
 
     /// Whether the command changes the shared configuration. It then concerns no lock.

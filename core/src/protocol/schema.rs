@@ -52,7 +52,7 @@ macro_rules! schema {
                 }
                 /// Releases a grant to the claim of a ticket.
                 native: TRANSFER = 0x7031, log: [20], since: FIRST, check: Ok(()),
-                needs: with(Verb::Lock, [&proof.key], [LockOwnerRef::Grant(proof.fence), LockOwnerRef::Ticket(*to)]),
+                needs: right_for_targets(Verb::Lock, [&proof.key], [LockOwnerRef::Grant(proof.fence), LockOwnerRef::Ticket(*to)]),
                 counted: false,
                 signs: SignedAction::Transfer(*to);
 
@@ -64,7 +64,7 @@ macro_rules! schema {
                 /// Renews a lease.
                 native: RENEW = 0x7011, log: [RENEW], since: FIRST,
                 check: ttl_ms.map_or(Ok(()), check_ttl),
-                needs: with(Verb::Lock, [&proof.key], [LockOwnerRef::Grant(proof.fence)]), counted: false,
+                needs: right_for_targets(Verb::Lock, [&proof.key], [LockOwnerRef::Grant(proof.fence)]), counted: false,
                 signs: SignedAction::Renew(*ttl_ms);
 
                 /// Remove the item that a grant has from its queue, and release its channel.
@@ -91,7 +91,7 @@ macro_rules! schema {
                 }
                 /// Ends the wait of a claim.
                 native: CANCEL = 0x7012, log: [4], since: FIRST, check: Ok(()),
-                needs: with(Verb::Lock, [], [LockOwnerRef::Ticket(*ticket)]), counted: false;
+                needs: right_for_targets(Verb::Lock, [], [LockOwnerRef::Ticket(*ticket)]), counted: false;
 
                 /// Open a session.
                 OpenSession {
@@ -111,7 +111,7 @@ macro_rules! schema {
                 /// Opens a session.
                 native: OPEN_SESSION = 0x7019, log: [], since: FIRST,
                 check: check_session(*ttl_ms, identifier, *grace_ms),
-                needs: locks(Verb::Lock, []), counted: true;
+                needs: right_for_locks(Verb::Lock, []), counted: true;
 
                 /// Extend a session and all its grants by the session's ttl. It is never answered from
                 /// memory (rule 15).
@@ -121,7 +121,7 @@ macro_rules! schema {
                 }
                 /// Renews a session with all of its locks.
                 native: KEEP_ALIVE = 0x701c, log: [KEEP_ALIVE], since: FIRST, check: Ok(()),
-                needs: with(Verb::Lock, [], [LockOwnerRef::HeldBy(*session)]), counted: false;
+                needs: right_for_targets(Verb::Lock, [], [LockOwnerRef::HeldBy(*session)]), counted: false;
 
                 /// Close a session and release its grants. The client has proved the session's secret.
                 CloseSession {
@@ -143,7 +143,7 @@ macro_rules! schema {
                 /// Changes how many permits a lock has.
                 native: RESIZE = 0x7033, log: [11], since: FIRST,
                 check: check_capacity(*capacity).and(check_unmanaged(key, Mode::Exclusive)),
-                needs: locks(Verb::Lock, [key]), counted: true;
+                needs: right_for_locks(Verb::Lock, [key]), counted: true;
 
                 /// Let a fence pass the gate of a lock, unless a higher one has passed. It is for a
                 /// store that cannot remember the highest fence that it has seen.
@@ -155,7 +155,7 @@ macro_rules! schema {
                 }
                 /// Asks a lock's gate to let a fence pass. From then on it stops all lower ones.
                 native: PASS = 0x703a, log: [25], since: FIRST, check: Ok(()),
-                needs: locks(Verb::Lock, [key]), counted: true;
+                needs: right_for_locks(Verb::Lock, [key]), counted: true;
 
                 /// Add a limit or an override, or change its maximum. No holder loses permits.
                 SetLimit {
@@ -201,7 +201,7 @@ macro_rules! schema {
                 /// Adds an item to a channel of a work queue.
                 native: PUSH = 0x703e, log: [33], since: IN_TIME,
                 check: check_push(channel, data, *delay_ms, *priority),
-                needs: locks(Verb::Lock, [channel]), counted: true;
+                needs: right_for_locks(Verb::Lock, [channel]), counted: true;
 
                 /// Let an item that no worker has wait for one at once, with all of its attempts.
                 RetryItem {
@@ -212,7 +212,7 @@ macro_rules! schema {
                 }
                 /// Gives an item its attempts again, and ends its delay.
                 native: RETRY_ITEM = 0x7041, log: [36], since: IN_TIME, check: check_queue(queue),
-                needs: locks(Verb::Force, [queue]), counted: false;
+                needs: right_for_locks(Verb::Force, [queue]), counted: false;
 
                 /// Remove an item that no worker has.
                 DropItem {
@@ -223,7 +223,7 @@ macro_rules! schema {
                 }
                 /// Removes an item that no worker has.
                 native: DROP_ITEM = 0x7042, log: [37], since: IN_TIME, check: check_queue(queue),
-                needs: locks(Verb::Force, [queue]), counted: false;
+                needs: right_for_locks(Verb::Force, [queue]), counted: false;
 
                 /// Remove an item if it has used up its attempts. One that was retried meanwhile stays.
                 DropFailedItem {
@@ -234,7 +234,7 @@ macro_rules! schema {
                 }
                 /// Removes an item if it has used up its attempts.
                 native: DROP_FAILED_ITEM = 0x7046, log: [41], since: SENDER_TIME,
-                check: check_queue(queue), needs: locks(Verb::Force, [queue]), counted: false;
+                check: check_queue(queue), needs: right_for_locks(Verb::Force, [queue]), counted: false;
             }
 
             // A retry gets a copy of these.

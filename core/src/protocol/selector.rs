@@ -26,7 +26,7 @@ use crate::base::limits::{
     ORDER_NAMES_MAX, SELECTOR_BYTES_MAX, SELECTOR_DEPTH_MAX, SELECTOR_TERMS_MAX,
 };
 use crate::base::name_pairs::RawPair;
-use crate::protocol::key::{KeyError, stands_alone};
+use crate::protocol::key::{KeyError, is_standalone_name};
 use alloc::boxed::Box;
 use alloc::format;
 use alloc::string::String;
@@ -127,7 +127,7 @@ enum Comparison {
 }
 
 impl Comparison {
-    const fn holds(self, order: Ordering) -> bool {
+    const fn is_satisfied_by(self, order: Ordering) -> bool {
         match self {
             Self::Is => order.is_eq(),
             Self::IsNot => order.is_ne(),
@@ -155,7 +155,7 @@ impl Selector {
 
     /// Parses a selector in the log, which every version must read alike.
     pub(crate) fn parse_exact(text: &str) -> Result<Self, SelectorError> {
-        let node = Box::new(parse::selector(text)?);
+        let node = Box::new(parse::parse_selector(text)?);
         let text = text.into();
         Ok(Self { text, node })
     }
@@ -180,32 +180,32 @@ impl Selector {
     }
 
     /// The number of terms. [`Self::matches`] reads a key at most once for each.
-    pub(crate) fn terms(&self) -> usize {
-        self.node.terms()
+    pub(crate) fn term_count(&self) -> usize {
+        self.node.term_count()
     }
 
     /// Whether a condition is about a reserved pair, such as `_queue`.
-    pub(crate) fn names_reserved(&self) -> bool {
-        self.node.names_reserved()
+    pub(crate) fn has_reserved_name(&self) -> bool {
+        self.node.has_reserved_name()
     }
 }
 
 impl SelectorExpr {
-    fn terms(&self) -> usize {
+    fn term_count(&self) -> usize {
         match self {
-            Self::Any(nodes) | Self::All(nodes) => nodes.iter().map(Self::terms).sum(),
+            Self::Any(nodes) | Self::All(nodes) => nodes.iter().map(Self::term_count).sum(),
             Self::Pair { .. } | Self::Types { .. } | Self::Count { .. } => 1,
         }
     }
 
-    fn names_reserved(&self) -> bool {
+    fn has_reserved_name(&self) -> bool {
         match self {
-            Self::Any(nodes) | Self::All(nodes) => nodes.iter().any(Self::names_reserved),
+            Self::Any(nodes) | Self::All(nodes) => nodes.iter().any(Self::has_reserved_name),
             Self::Pair {
                 pair: Operand { name, .. },
                 ..
             }
-            | Self::Types { name, .. } => name.starts_with(b"_") && !stands_alone(name),
+            | Self::Types { name, .. } => name.starts_with(b"_") && !is_standalone_name(name),
             Self::Count { .. } => false,
         }
     }
@@ -215,15 +215,15 @@ impl SelectorExpr {
             Self::Any(nodes) => nodes.iter().any(|node| node.matches(key)),
             Self::All(nodes) => nodes.iter().all(|node| node.matches(key)),
             Self::Pair { pair, compare } => {
-                let found = RawPair::named(key, &pair.name);
+                let found = RawPair::find(key, &pair.name);
                 found.is_some_and(|found| pair.is_met_by(&found, *compare))
             }
-            Self::Types { name, bounds } => RawPair::named(key, name).is_some_and(|found| {
+            Self::Types { name, bounds } => RawPair::find(key, name).is_some_and(|found| {
                 bounds.is_none_or(|(first, last)| (first..=last).contains(&found.tag))
             }),
             Self::Count { compare, pairs } => {
-                let own = RawPair::all(key).filter(|pair| !pair.name.starts_with(b"_"));
-                compare.holds(own.count().cmp(pairs))
+                let own = RawPair::parse_all(key).filter(|pair| !pair.name.starts_with(b"_"));
+                compare.is_satisfied_by(own.count().cmp(pairs))
             }
         }
     }
@@ -232,7 +232,7 @@ impl SelectorExpr {
 impl Operand {
     fn is_met_by(&self, found: &RawPair<'_>, compare: Comparison) -> bool {
         if found.tag == self.tag {
-            compare.holds(found.value.cmp(&*self.value))
+            compare.is_satisfied_by(found.value.cmp(&*self.value))
         } else {
             compare == Comparison::IsNot
         }

@@ -29,11 +29,11 @@ impl Tags {
         if pairs.is_empty() {
             return Ok(Self::NONE);
         }
-        Self::of_key(Key::from_pairs(pairs))
+        Self::from_key(Key::from_pairs(pairs))
     }
 
     /// What is too long for a key is refused with the smaller maximum of a set.
-    fn of_key(key: Result<Key, KeyError>) -> Result<Self, KeyError> {
+    fn from_key(key: Result<Key, KeyError>) -> Result<Self, KeyError> {
         use KeyError::{NameTooLong, TooLong, ValueTooLong};
         match key {
             Err(NameTooLong { .. } | ValueTooLong { .. } | TooLong { .. }) => {
@@ -62,7 +62,7 @@ impl Tags {
             return Err(KeyError::TagsTooLong);
         }
         Key::check(bytes)?;
-        if RawPair::all(bytes).any(|pair| pair.name.starts_with(b"_")) {
+        if RawPair::parse_all(bytes).any(|pair| pair.name.starts_with(b"_")) {
             return Err(KeyError::Reserved);
         }
         Ok(())
@@ -76,12 +76,12 @@ impl Tags {
     pub fn from_text(text: &str) -> Result<Self, KeyError> {
         match text.trim() {
             "" | "{}" => Ok(Self::NONE),
-            _ => Self::of_key(Key::from_pair_list(text)),
+            _ => Self::from_key(Key::from_pair_list(text)),
         }
     }
 
     /// Copies bytes from a record of this server's own tables, without a check.
-    pub(crate) fn copied(canonical: &[u8]) -> Self {
+    pub(crate) fn from_canonical(canonical: &[u8]) -> Self {
         Self(Bytes::copy_from_slice(canonical))
     }
 
@@ -105,7 +105,7 @@ impl Tags {
 
     /// Whether the set contains each of these taints (canonical bytes) with the same value.
     pub fn tolerate(&self, taints: &[u8]) -> bool {
-        RawPair::all(taints).all(|taint| taint.is_in(&self.0))
+        RawPair::parse_all(taints).all(|taint| taint.is_in(&self.0))
     }
 }
 

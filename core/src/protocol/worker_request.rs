@@ -57,9 +57,9 @@ impl LockSet {
         order: ChannelOrder,
     ) -> Result<Self, KeyError> {
         let order = Value::String(order.name().into());
-        let mut key = Key::channel(queue, None)?.with(TAKE_NAME, order)?;
+        let mut key = Key::channel(queue, None)?.with_pair(TAKE_NAME, order)?;
         if let Some(selector) = selector {
-            key = key.with(SELECTOR_NAME, Value::String(selector.to_string()))?;
+            key = key.with_pair(SELECTOR_NAME, Value::String(selector.to_string()))?;
         }
         Ok(Self::one(key, Mode::Exclusive))
     }
@@ -90,9 +90,9 @@ struct WorkerPairs<'a> {
 }
 
 impl<'a> WorkerPairs<'a> {
-    fn of(key: &'a Key) -> Self {
+    fn from_key(key: &'a Key) -> Self {
         let mut own = Self::default();
-        for pair in RawPair::all(key.as_bytes()) {
+        for pair in RawPair::parse_all(key.as_bytes()) {
             match pair.name {
                 name if name == QUEUE_NAME.as_bytes() => own.queue = pair.as_text(),
                 name if name == TAKE_NAME.as_bytes() => own.order = pair.as_text(),
@@ -124,13 +124,13 @@ impl<'a> WorkerPairs<'a> {
 
 impl WorkerRequest {
     /// Reads the key of a lock for which workers wait. `None` if it is not valid.
-    pub(crate) fn of(key: &Key) -> Option<Self> {
-        WorkerPairs::of(key).parse()
+    pub(crate) fn from_key(key: &Key) -> Option<Self> {
+        WorkerPairs::from_key(key).parse()
     }
 
     /// Checks the key that a worker claims.
     pub(crate) fn check(key: &Key) -> Result<(), &'static str> {
-        let pairs = WorkerPairs::of(key);
+        let pairs = WorkerPairs::from_key(key);
         if pairs.has_others || pairs.tolerates.is_some() {
             return Err(
                 "a claim for an item has the pairs _queue, _take and _selector, and no others",

@@ -1,6 +1,8 @@
 //! Reads the events of locks that a server remembers.
 
-use super::{EventId, EventPage, QueryProgress, QueryReader, Selector, is_selected, terms};
+use super::{
+    EventId, EventPage, QueryProgress, QueryReader, Selector, is_selected, selector_term_count,
+};
 use crate::base::ids::ZoneId;
 use crate::config::PermittedLocks;
 use crate::machine::{EventSearch, Machine, ReadBudget};
@@ -35,7 +37,7 @@ pub enum Scope {
 
 impl Scope {
     /// Whether the scope includes a lock.
-    pub(crate) fn has(&self, key: &[u8]) -> bool {
+    pub(crate) fn contains(&self, key: &[u8]) -> bool {
         match self {
             Self::Lock(one) => one.as_bytes() == key,
             Self::Locks { prefix, selector } => is_selected(key, prefix, selector.as_ref()),
@@ -51,22 +53,24 @@ pub fn event_page(
     query: &EventQuery,
     sight: &PermittedLocks<'_>,
 ) -> EventPage {
-    let is_meant = |key: &[u8]| query.of.has(key) && sight.has(key);
+    let is_meant = |key: &[u8]| query.of.contains(key) && sight.contains(key);
     machine.event_page(zone, query.after, query.limit, is_meant)
 }
 
 impl QueryReader<'_> {
     /// Continues [`event_page`].
-    pub(crate) fn events(
+    pub(crate) fn poll_events(
         self,
         query: &EventQuery,
         progress: &mut QueryProgress,
         budget: &mut ReadBudget,
     ) -> Poll<EventPage> {
-        let is_meant = |key: &[u8]| query.of.has(key) && self.sight.has(key);
+        let is_meant = |key: &[u8]| query.of.contains(key) && self.sight.contains(key);
         let passes = match &query.of {
             Scope::Lock(_) => 1,
-            Scope::Locks { selector, .. } => 1 + terms(selector.as_ref()) + self.sight.patterns(),
+            Scope::Locks { selector, .. } => {
+                1 + selector_term_count(selector.as_ref()) + self.sight.pattern_count()
+            }
         };
         let begin = || EventSearch::new(self.machine, self.zone, query.after, query.limit);
         let search = progress.events.get_or_insert_with(begin);

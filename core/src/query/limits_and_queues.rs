@@ -3,7 +3,7 @@
 use super::page_search::{Rank, RowSource};
 use super::{
     ItemState, ItemView, LimitView, Order, QueryProgress, QueryReader, QueueView, ROW_BYTES,
-    Selector, terms,
+    Selector, selector_term_count,
 };
 use crate::base::hash::hash64;
 use crate::base::ids::{ItemId, ZoneId};
@@ -14,7 +14,7 @@ use crate::machine::limit::{Limit, LimitUsageScan};
 use crate::machine::work_queue::Item;
 use crate::machine::{Machine, ReadBudget};
 use crate::protocol::answer::Refusal;
-use crate::protocol::key::{ITEM_NAME, Key, LIMIT_NAME, Value, text_in};
+use crate::protocol::key::{ITEM_NAME, Key, LIMIT_NAME, Value, reserved_text};
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::ops::Bound::{Excluded, Included, Unbounded};
@@ -76,9 +76,9 @@ pub struct ItemQuery {
 }
 
 impl Paging {
-    fn selects(&self, pairs: &Key, budget: &mut ReadBudget) -> bool {
+    fn matches(&self, pairs: &Key, budget: &mut ReadBudget) -> bool {
         let selector = self.selector.as_ref();
-        budget.count_passes(pairs.as_bytes(), 1 + terms(selector));
+        budget.charge_passes(pairs.as_bytes(), 1 + selector_term_count(selector));
         selector.is_none_or(|selector| selector.matches(pairs.as_bytes()))
     }
 
@@ -97,36 +97,36 @@ impl Paging {
     }
 
     /// The cursor, if the index can be read from there on.
-    fn indexed_after(&self) -> Option<&Key> {
+    fn index_cursor(&self) -> Option<&Key> {
         self.after.as_ref().filter(|_| self.order.is_of_keys())
     }
 }
 
 /// Lists the limits of a zone. A reader who may not see all locks sees no holders.
-pub fn limits(
+pub fn limit_page(
     machine: &Machine,
     zone: ZoneId,
     query: &LimitQuery,
     sight: &PermittedLocks<'_>,
 ) -> Result<RowPage<LimitView>, Refusal> {
     let reader = QueryReader::new(machine, zone, sight, machine.stamp());
-    QueryProgress::at_once(|progress, budget| reader.limits(query, progress, budget))
+    QueryProgress::run_to_completion(|progress, budget| reader.poll_limits(query, progress, budget))
 }
 
 /// Lists the items of a queue whose channels the reader may see.
-pub fn items(
+pub fn item_page(
     machine: &Machine,
     (zone, query): (ZoneId, &ItemQuery),
     sight: &PermittedLocks<'_>,
     now: ClusterTime,
 ) -> RowPage<ItemView> {
     let reader = QueryReader::new(machine, zone, sight, now);
-    QueryProgress::at_once(|progress, budget| reader.items(query, progress, budget))
+    QueryProgress::run_to_completion(|progress, budget| reader.poll_items(query, progress, budget))
 }
 
 impl QueryReader<'_> {
-    /// Continues [`limits`].
-    pub(crate) fn limits(
+    /// Continues [`limit_page`].
+    pub(crate) fn poll_limits(
         self,
         query: &LimitQuery,
         progress: &mut QueryProgress,
@@ -134,10 +134,10 @@ impl QueryReader<'_> {
     ) -> Poll<Result<RowPage<LimitView>, Refusal>> {
         let (machine, zone, name) = (self.machine, self.zone, query.name.as_deref());
         if let Some(pairs) = &query.pairs {
-            let mut rows = machine.limits_of(zone, pairs)?;
+            let mut rows = machine.applicable_limit_views(zone, pairs)?;
             for row in &mut rows {
-                budget.count_row(LimitRows::len_of(row) * (1 + row.holders.len()));
-                row.holders.retain(|_| self.sight.has_all());
+                budget.charge_row(LimitRows::text_bytes(row) * (1 + row.holders.len()));
+                row.holders.retain(|_| self.sight.contains_all());
             }
             return Poll::Ready(Ok(RowPage { rows, more: false }));
         }
@@ -159,8 +159,8 @@ impl QueryReader<'_> {
         Poll::Ready(Ok(RowPage { rows, more: *more }))
     }
 
-    /// Continues [`items`].
-    pub(crate) fn items(
+    /// Continues [`item_page`].
+    pub(crate) fn poll_items(
         self,
         query: &ItemQuery,
         progress: &mut QueryProgress,
@@ -174,7 +174,7 @@ impl QueryReader<'_> {
     }
 
     /// Continues to list the work queues that the reader may see. Their only pair is `_queue`.
-    pub(crate) fn queues(
+    pub(crate) fn poll_queues(
         self,
         paging: &Paging,
         progress: &mut QueryProgress,
@@ -202,29 +202,29 @@ impl<'a> RowSource for LimitRows<'a> {
         Some(&self.query.paging)
     }
 
-    fn start(&self) -> Option<Rank> {
+    fn start_rank(&self) -> Option<Rank> {
         let paging = &self.query.paging;
         let after = paging.after.as_ref()?;
-        let name = text_in(after.as_bytes(), LIMIT_NAME);
+        let name = reserved_text(after.as_bytes(), LIMIT_NAME);
         Some(paging.rank(after, Limit::sort_bytes(name)))
     }
 
     fn rows(&self, visited: Option<&String>) -> impl Iterator<Item = &'a Limit> + use<'a> {
         let (reader, query) = (self.reader, self.query);
         let name = query.name.as_deref();
-        let after = query.paging.indexed_after();
-        let after = after.map(|key| text_in(key.as_bytes(), LIMIT_NAME));
+        let after = query.paging.index_cursor();
+        let after = after.map(|key| reserved_text(key.as_bytes(), LIMIT_NAME));
         let after = visited.map(String::as_str).or(after).filter(|after| {
             name.is_none_or(|name| Limit::sort_bytes(after).ge(Limit::sort_bytes(name)))
         });
         let from = after.map_or(name.map_or(Unbounded, Included), Excluded);
         let all = reader.machine.limits_from(reader.zone, from);
         all.take_while(move |it| {
-            name.is_none_or(|name| *it.name == *name || it.overrides() == Some(name))
+            name.is_none_or(|name| *it.name == *name || it.overridden_name() == Some(name))
         })
     }
 
-    fn name(limit: &Self::Row) -> String {
+    fn row_name(limit: &Self::Row) -> String {
         String::from(&*limit.name)
     }
 
@@ -234,12 +234,12 @@ impl<'a> RowSource for LimitRows<'a> {
 
     fn write_rank(&self, limit: &Self::Row, rank: &mut Rank, budget: &mut ReadBudget) {
         let (paging, pairs) = (&self.query.paging, limit.list_key());
-        budget.count_passes(pairs.as_bytes(), paging.order.passes());
+        budget.charge_passes(pairs.as_bytes(), paging.order.key_pass_count());
         paging.write_rank(&pairs, Limit::sort_bytes(&limit.name), rank);
     }
 
-    fn selects(&mut self, limit: &Self::Row, budget: &mut ReadBudget) -> Poll<bool> {
-        Poll::Ready(self.query.paging.selects(&limit.list_key(), budget))
+    fn is_selected(&mut self, limit: &Self::Row, budget: &mut ReadBudget) -> Poll<bool> {
+        Poll::Ready(self.query.paging.matches(&limit.list_key(), budget))
     }
 
     /// A limit may be removed, and set again with another group.
@@ -251,7 +251,7 @@ impl<'a> RowSource for LimitRows<'a> {
         Some(LimitView::unused(limit))
     }
 
-    fn len_of(view: &LimitView) -> usize {
+    fn text_bytes(view: &LimitView) -> usize {
         ROW_BYTES + view.cursor().as_bytes().len()
     }
 }
@@ -262,11 +262,11 @@ struct ItemRows<'a> {
 }
 
 /// The channel and the number in the cursor of an item.
-fn item_of(cursor: &Key) -> Option<(Key, u64)> {
-    let Value::U64(id) = cursor.value(ITEM_NAME)? else {
+fn parse_item_cursor(cursor: &Key) -> Option<(Key, u64)> {
+    let Value::U64(id) = cursor.reserved_value(ITEM_NAME)? else {
         return None;
     };
-    Some((cursor.without(ITEM_NAME)?, id))
+    Some((cursor.without_pair(ITEM_NAME)?, id))
 }
 
 impl ItemRows<'_> {
@@ -284,41 +284,41 @@ impl<'a> RowSource for ItemRows<'a> {
         Some(&self.query.paging)
     }
 
-    fn start(&self) -> Option<Rank> {
+    fn start_rank(&self) -> Option<Rank> {
         let paging = &self.query.paging;
-        let (channel, id) = item_of(paging.after.as_ref()?)?;
+        let (channel, id) = parse_item_cursor(paging.after.as_ref()?)?;
         Some(paging.rank(&channel, id.to_be_bytes()))
     }
 
     fn rows(&self, visited: Option<&u64>) -> impl Iterator<Item = &'a Item> + use<'a> {
         let (reader, query) = (self.reader, self.query);
-        let after = query.paging.indexed_after().and_then(item_of);
+        let after = query.paging.index_cursor().and_then(parse_item_cursor);
         let after = visited.copied().or(after.map(|(_, id)| id));
         let from = after.map_or(Unbounded, |id| Excluded(ItemId::new(id)));
         let queue = (reader.zone, query.queue.queue());
         reader.machine.items_from(queue, from)
     }
 
-    fn name(item: &Self::Row) -> u64 {
+    fn row_name(item: &Self::Row) -> u64 {
         item.id.get()
     }
 
     fn find(&self, id: &u64) -> Option<Self::Row> {
         let reader = self.reader;
-        reader.machine.item_numbered(reader.zone, ItemId::new(*id))
+        reader.machine.item_by_id(reader.zone, ItemId::new(*id))
     }
 
     fn write_rank(&self, item: &Self::Row, rank: &mut Rank, budget: &mut ReadBudget) {
         let paging = &self.query.paging;
-        budget.count_passes(item.channel.as_bytes(), paging.order.passes());
+        budget.charge_passes(item.channel.as_bytes(), paging.order.key_pass_count());
         paging.write_rank(&item.channel, item.id.get().to_be_bytes(), rank);
     }
 
-    fn selects(&mut self, item: &Self::Row, budget: &mut ReadBudget) -> Poll<bool> {
+    fn is_selected(&mut self, item: &Self::Row, budget: &mut ReadBudget) -> Poll<bool> {
         Poll::Ready(
             self.has_state(item)
-                && self.reader.sees(item.channel.as_bytes(), budget)
-                && self.query.paging.selects(&item.channel, budget),
+                && self.reader.can_see(item.channel.as_bytes(), budget)
+                && self.query.paging.matches(&item.channel, budget),
         )
     }
 
@@ -330,7 +330,7 @@ impl<'a> RowSource for ItemRows<'a> {
         Some(self.reader.machine.item_view(item, self.reader.now))
     }
 
-    fn len_of(view: &ItemView) -> usize {
+    fn text_bytes(view: &ItemView) -> usize {
         let failure = view.last_failure.as_ref();
         let failure = failure.map_or(0, |it| it.worker.len() + it.reason.len());
         ROW_BYTES + view.channel.as_bytes().len() + view.data.len() + view.holder.len() + failure
@@ -352,20 +352,20 @@ impl<'a> RowSource for QueueRows<'a> {
         Some(self.paging)
     }
 
-    fn start(&self) -> Option<Rank> {
+    fn start_rank(&self) -> Option<Rank> {
         let after = self.paging.after.as_ref()?;
         Some(self.paging.rank(after, after.queue().bytes()))
     }
 
     fn rows(&self, visited: Option<&String>) -> impl Iterator<Item = Key> + use<'a> {
-        let after = self.paging.indexed_after().map(Key::queue);
+        let after = self.paging.index_cursor().map(Key::queue);
         let after = visited.map(String::as_str).or(after);
         let (reader, from) = (self.reader, after.map_or(Unbounded, Excluded));
         let names = reader.machine.queue_names(reader.zone, from);
         names.map(QueueView::pairs_of)
     }
 
-    fn name(pairs: &Key) -> String {
+    fn row_name(pairs: &Key) -> String {
         pairs.queue().into()
     }
 
@@ -374,21 +374,23 @@ impl<'a> RowSource for QueueRows<'a> {
     }
 
     fn write_rank(&self, pairs: &Key, rank: &mut Rank, budget: &mut ReadBudget) {
-        budget.count_passes(pairs.as_bytes(), self.paging.order.passes());
+        budget.charge_passes(pairs.as_bytes(), self.paging.order.key_pass_count());
         self.paging.write_rank(pairs, pairs.queue().bytes(), rank);
     }
 
-    fn selects(&mut self, pairs: &Key, budget: &mut ReadBudget) -> Poll<bool> {
-        let is_seen = self.reader.sees(pairs.as_bytes(), budget);
-        Poll::Ready(is_seen && self.paging.selects(pairs, budget))
+    fn is_selected(&mut self, pairs: &Key, budget: &mut ReadBudget) -> Poll<bool> {
+        let is_seen = self.reader.can_see(pairs.as_bytes(), budget);
+        Poll::Ready(is_seen && self.paging.matches(pairs, budget))
     }
 
     fn view(&self, pairs: &Key) -> Option<QueueView> {
         let (reader, name) = (self.reader, pairs.queue());
-        reader.machine.work_queue(reader.zone, name, reader.now)
+        reader
+            .machine
+            .work_queue_view(reader.zone, name, reader.now)
     }
 
-    fn len_of(view: &QueueView) -> usize {
+    fn text_bytes(view: &QueueView) -> usize {
         ROW_BYTES + view.name.len()
     }
 }

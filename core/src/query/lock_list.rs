@@ -1,8 +1,11 @@
 //! Shows one lock, or lists many.
 
 use super::page_search::{Rank, RowSource};
-use super::{Listing, LockView, Page, QueryProgress, QueryReader, ROW_BYTES, is_selected, terms};
-use crate::base::hash::hash64_after;
+use super::{
+    Listing, LockView, Page, QueryProgress, QueryReader, ROW_BYTES, is_selected,
+    selector_term_count,
+};
+use crate::base::hash::hash64_seeded;
 use crate::base::limits::PAGE_MAX;
 use crate::machine::{HolderSearches, ReadBudget, StoredLock};
 use crate::protocol::key::Key;
@@ -12,7 +15,7 @@ use core::task::{Poll, ready};
 
 impl QueryReader<'_> {
     /// Continues [`inspect`](super::inspect).
-    pub(crate) fn lock(
+    pub(crate) fn poll_lock(
         self,
         key: &Key,
         progress: &mut QueryProgress,
@@ -20,11 +23,11 @@ impl QueryReader<'_> {
     ) -> Poll<LockView> {
         let (machine, zone, holders) = (self.machine, self.zone, &mut progress.holders);
         ready!(machine.skip_expired_holders((zone, key.as_bytes()), holders, budget));
-        Poll::Ready(machine.lock_view_after((zone, key), holders, self.now))
+        Poll::Ready(machine.lock_view_with_searches((zone, key), holders, self.now))
     }
 
     /// Continues [`list`](super::list), for the locks that the reader may see.
-    pub(crate) fn locks(
+    pub(crate) fn poll_locks(
         self,
         listing: &Listing,
         progress: &mut QueryProgress,
@@ -51,14 +54,14 @@ struct LockRows<'a> {
 
 impl LockRows<'_> {
     /// The length of a lock's queue, if the order depends on it.
-    fn waiting(&self, lock: &StoredLock<'_>) -> u32 {
+    fn queue_len(&self, lock: &StoredLock<'_>) -> u32 {
         match self.listing.order.is_by_queue_length() {
-            true => lock.waiting(),
+            true => lock.waiter_count(),
             false => 0,
         }
     }
 
-    fn reads_data(&self) -> bool {
+    fn has_metadata_filter(&self) -> bool {
         self.listing.labels.is_some() || self.listing.tolerates.is_some()
     }
 }
@@ -76,12 +79,12 @@ impl<'a> RowSource for LockRows<'a> {
         self.listing.order.is_of_keys()
     }
 
-    fn start(&self) -> Option<Rank> {
+    fn start_rank(&self) -> Option<Rank> {
         let (reader, order) = (self.reader, &self.listing.order);
         let after = self.listing.after.as_ref()?.as_bytes();
-        let waiting = match order.seen() {
+        let waiting = match order.cursor_queue_len() {
             Some(seen) => seen,
-            None if reader.sight.has(after) => reader.machine.waiting_for(reader.zone, after),
+            None if reader.sight.contains(after) => reader.machine.waiter_count(reader.zone, after),
             None => 0, // where a page ends must not tell how many wait for a lock that the reader may not see
         };
         let mut rank = Rank::new();
@@ -97,36 +100,41 @@ impl<'a> RowSource for LockRows<'a> {
         let after = after.filter(|after| *after >= prefix);
         let from = after.map_or(Included(prefix), Excluded);
         let needs_data = listing.labels.as_ref().is_some_and(|it| !it.matches(&[]));
-        let locks = reader.machine.stored_from(reader.zone, from, needs_data);
+        let locks = reader
+            .machine
+            .stored_locks_from(reader.zone, from, needs_data);
         locks.take_while(move |lock| lock.key().starts_with(prefix))
     }
 
-    fn name(lock: &Self::Row) -> Vec<u8> {
+    fn row_name(lock: &Self::Row) -> Vec<u8> {
         lock.key().to_vec()
     }
 
     fn find(&self, key: &Vec<u8>) -> Option<Self::Row> {
-        let lock = self.reader.machine.stored(self.reader.zone, key);
+        let lock = self.reader.machine.stored_lock(self.reader.zone, key);
         lock.filter(StoredLock::is_known)
     }
 
     fn write_rank(&self, lock: &Self::Row, rank: &mut Rank, budget: &mut ReadBudget) {
         let order = &self.listing.order;
-        budget.count_passes(lock.key(), order.passes());
-        order.write_rank(lock.key(), self.waiting(lock), rank);
+        budget.charge_passes(lock.key(), order.key_pass_count());
+        order.write_rank(lock.key(), self.queue_len(lock), rank);
     }
 
-    fn selects(&mut self, lock: &Self::Row, budget: &mut ReadBudget) -> Poll<bool> {
+    fn is_selected(&mut self, lock: &Self::Row, budget: &mut ReadBudget) -> Poll<bool> {
         let (listing, sight) = (self.listing, self.reader.sight);
         let (selector, labels) = (listing.selector.as_ref(), listing.labels.as_ref());
         let tolerates = listing.tolerates.as_ref();
-        budget.count_passes(lock.key(), terms(selector) + sight.patterns());
-        if self.reads_data() {
-            budget.count_passes(lock.labels(), terms(labels));
+        budget.charge_passes(
+            lock.key(),
+            selector_term_count(selector) + sight.pattern_count(),
+        );
+        if self.has_metadata_filter() {
+            budget.charge_passes(lock.labels(), selector_term_count(labels));
             let tolerated = tolerates.map_or(0, |tolerates| tolerates.as_bytes().len());
-            budget.count_passes(lock.taints(), tolerated / 4);
+            budget.charge_passes(lock.taints(), tolerated / 4);
         }
-        let is_selected = sight.has(lock.key())
+        let is_selected = sight.contains(lock.key())
             && is_selected(lock.key(), &listing.prefix, selector)
             && labels.is_none_or(|labels| labels.matches(lock.labels()))
             && tolerates.is_none_or(|tolerates| tolerates.tolerate(lock.taints()))
@@ -139,9 +147,9 @@ impl<'a> RowSource for LockRows<'a> {
     }
 
     fn fingerprint(&self, lock: &Self::Row) -> u64 {
-        let waiting = self.waiting(lock).into();
-        match self.reads_data() {
-            true => hash64_after(hash64_after(waiting, lock.labels()), lock.taints()),
+        let waiting = self.queue_len(lock).into();
+        match self.has_metadata_filter() {
+            true => hash64_seeded(hash64_seeded(waiting, lock.labels()), lock.taints()),
             false => waiting,
         }
     }
@@ -152,17 +160,17 @@ impl<'a> RowSource for LockRows<'a> {
         Some(
             reader
                 .machine
-                .lock_view_after(lock, self.holders, reader.now),
+                .lock_view_with_searches(lock, self.holders, reader.now),
         )
     }
 
-    fn len_of(view: &LockView) -> usize {
-        len_of_lock(view)
+    fn text_bytes(view: &LockView) -> usize {
+        lock_text_bytes(view)
     }
 }
 
 /// The size of a lock's texts, with its holders and waiters.
-pub(crate) fn len_of_lock(view: &LockView) -> usize {
+pub(crate) fn lock_text_bytes(view: &LockView) -> usize {
     let holders = view.holders.iter().map(|holder| {
         let others = holder.others.iter().map(|key| key.as_bytes().len());
         holder.holder.len() + others.sum::<usize>()

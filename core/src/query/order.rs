@@ -1,10 +1,10 @@
 //! The order of a list: by keys, by the values of some pairs, by the length of the queue, at
 //! random, or in round robin.
 
-use crate::base::hash::hash64_after;
+use crate::base::hash::hash64_seeded;
 use crate::base::limits::{ORDER_NAMES_MAX, SELECTOR_BYTES_MAX};
 use crate::base::name_pairs::RawPair;
-use crate::protocol::key::{Key, KeyTextReader, escaped};
+use crate::protocol::key::{Key, KeyTextReader, escape_name};
 use crate::protocol::selector::{SelectorError, parse};
 use alloc::boxed::Box;
 use alloc::format;
@@ -78,20 +78,20 @@ impl Order {
         let by = if let Some(seed) = text.strip_prefix("random(") {
             let seed = seed.strip_suffix(')').and_then(|seed| seed.parse().ok());
             let expected = "a number from 0 to 2^64 - 1, and )";
-            SortBy::Random(seed.ok_or(wrong("random(".len(), expected))?)
+            SortBy::Random(seed.ok_or(syntax_error("random(".len(), expected))?)
         } else if let Some(seen) = text.strip_prefix("waiting(") {
             let seen = seen.strip_suffix(')').and_then(|seen| match seen {
                 "" => Some(None),
                 number => number.parse().ok().map(Some),
             });
             let expected = "), or a number and )";
-            SortBy::Waiting(seen.ok_or(wrong("waiting(".len(), expected))?)
+            SortBy::Waiting(seen.ok_or(syntax_error("waiting(".len(), expected))?)
         } else if let Some(last) = text.strip_prefix(ROUND_ROBIN) {
-            round_robin(last)?
+            parse_round_robin(last)?
         } else if text.is_empty() {
             SortBy::default()
         } else {
-            SortBy::Pairs(names(text)?)
+            SortBy::Pairs(parse_sort_pairs(text)?)
         };
         let text = text.as_str().into();
         Ok(Self { text, by })
@@ -108,7 +108,7 @@ impl Order {
     }
 
     /// The length of the queue at which the previous page ended, if this order depends on it.
-    pub(crate) const fn seen(&self) -> Option<u32> {
+    pub(crate) const fn cursor_queue_len(&self) -> Option<u32> {
         match self.by {
             SortBy::Waiting(seen) => seen,
             SortBy::Pairs(_) | SortBy::Random(_) | SortBy::RoundRobin(_) => None,
@@ -116,7 +116,7 @@ impl Order {
     }
 
     /// The same order after a lock whose queue had the length `waiting`.
-    pub(crate) fn behind(&self, waiting: u64) -> Self {
+    pub(crate) fn with_cursor_queue_len(&self, waiting: u64) -> Self {
         if !self.is_by_queue_length() {
             return self.clone();
         }
@@ -128,7 +128,7 @@ impl Order {
     }
 
     /// How often [`Self::write_rank`] reads a key.
-    pub(super) fn passes(&self) -> usize {
+    pub(super) fn key_pass_count(&self) -> usize {
         match &self.by {
             SortBy::Pairs(names) => 1 + 2 * names.len(),
             SortBy::Random(_) | SortBy::RoundRobin(_) | SortBy::Waiting(_) => 2,
@@ -140,7 +140,7 @@ impl Order {
     pub(super) fn write_rank(&self, key: &[u8], waiting: u32, rank: &mut Vec<u8>) {
         match &self.by {
             SortBy::Pairs(names) => names.iter().for_each(|name| name.write_rank(key, rank)),
-            SortBy::Random(seed) => rank.extend(hash64_after(*seed, key).to_be_bytes()),
+            SortBy::Random(seed) => rank.extend(hash64_seeded(*seed, key).to_be_bytes()),
             SortBy::RoundRobin(last) => rank.push((key <= last.as_bytes()).into()),
             SortBy::Waiting(_) => rank.extend((!waiting).to_be_bytes()),
         }
@@ -151,7 +151,7 @@ impl Order {
 
 impl SortPair {
     fn write_rank(&self, key: &[u8], rank: &mut Vec<u8>) {
-        let Some(pair) = RawPair::named(key, &self.name) else {
+        let Some(pair) = RawPair::find(key, &self.name) else {
             return rank.push(1);
         };
         rank.push(0);
@@ -166,10 +166,10 @@ impl SortPair {
 }
 
 /// Parses what follows [`ROUND_ROBIN`].
-fn round_robin(rest: &str) -> Result<SortBy, SelectorError> {
+fn parse_round_robin(rest: &str) -> Result<SortBy, SelectorError> {
     let offset = ROUND_ROBIN.len();
     match rest.strip_suffix(')') {
-        None => Err(wrong(offset + rest.len(), ")")),
+        None => Err(syntax_error(offset + rest.len(), ")")),
         Some("") => Ok(SortBy::default()),
         Some(last) => Key::from_text(last)
             .map(SortBy::RoundRobin)
@@ -177,32 +177,32 @@ fn round_robin(rest: &str) -> Result<SortBy, SelectorError> {
     }
 }
 
-fn names(text: &str) -> Result<Vec<SortPair>, SelectorError> {
+fn parse_sort_pairs(text: &str) -> Result<Vec<SortPair>, SelectorError> {
     let mut reader = KeyTextReader::new(text);
     let mut names = Vec::new();
     loop {
-        reader.spaces();
-        let offset = reader.at();
-        let is_descending = reader.skip("-");
-        let name = parse::name(&mut reader)?;
+        reader.skip_spaces();
+        let offset = reader.offset();
+        let is_descending = reader.skip_if_next("-");
+        let name = parse::parse_name(&mut reader)?;
         if names.len() == ORDER_NAMES_MAX {
             return Err(SelectorError::TooManyNames { offset });
         }
         names.push(SortPair {
-            name: escaped(&name).into(),
+            name: escape_name(&name).into(),
             is_descending,
         });
-        reader.spaces();
+        reader.skip_spaces();
         if reader.rest().is_empty() {
             return Ok(names);
         }
-        if !reader.skip(",") {
-            return Err(wrong(reader.at(), ", or the end"));
+        if !reader.skip_if_next(",") {
+            return Err(syntax_error(reader.offset(), ", or the end"));
         }
     }
 }
 
-const fn wrong(offset: usize, expected: &'static str) -> SelectorError {
+const fn syntax_error(offset: usize, expected: &'static str) -> SelectorError {
     SelectorError::Text { offset, expected }
 }
 

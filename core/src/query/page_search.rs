@@ -5,7 +5,7 @@
 //! builds all rows at once, so they show one state. A row that is selected all the time is never
 //! missed. If the list has the order of the index, the search ends when the page is full.
 
-use super::{PAGE_BYTES, Paging, RowPage, page};
+use super::{PAGE_BYTES, Paging, RowPage, take_page};
 use crate::base::limits::PAGE_MAX;
 use crate::machine::ReadBudget;
 use alloc::collections::BTreeMap;
@@ -42,14 +42,14 @@ pub(super) trait RowSource {
     }
 
     /// The rank after which the page begins, unless [`Self::rows`] always begins there.
-    fn start(&self) -> Option<Rank> {
+    fn start_rank(&self) -> Option<Rank> {
         None
     }
 
     /// The rows that may be on the page, in the order of the index, after the one that was `visited`.
     fn rows(&self, visited: Option<&Self::Name>) -> impl Iterator<Item = Self::Row> + use<Self>;
 
-    fn name(row: &Self::Row) -> Self::Name;
+    fn row_name(row: &Self::Row) -> Self::Name;
 
     /// The row with this name. If it has gone, this or [`Self::view`] returns `None`.
     fn find(&self, name: &Self::Name) -> Option<Self::Row>;
@@ -59,7 +59,7 @@ pub(super) trait RowSource {
 
     /// Whether the query selects a row. After `PendingSuperblock` it is asked again. A list with fingerprints
     /// returns that only for a row that it selects.
-    fn selects(&mut self, row: &Self::Row, budget: &mut ReadBudget) -> Poll<bool>;
+    fn is_selected(&mut self, row: &Self::Row, budget: &mut ReadBudget) -> Poll<bool>;
 
     /// A number that changes if a row's rank or selection may have changed.
     fn fingerprint(&self, _row: &Self::Row) -> u64 {
@@ -69,7 +69,7 @@ pub(super) trait RowSource {
     fn view(&self, row: &Self::Row) -> Option<Self::View>;
 
     /// The size of a row's texts.
-    fn len_of(view: &Self::View) -> usize;
+    fn text_bytes(view: &Self::View) -> usize;
 }
 
 /// How far the search for a page has come.
@@ -93,13 +93,13 @@ impl<N: Default> PageSearch<N> {
         budget: &mut ReadBudget,
     ) -> Poll<RowPage<L::View>> {
         if self.start.is_none() {
-            self.start = list.start();
+            self.start = list.start_rank();
         }
-        ready!(self.search(list, budget));
+        ready!(self.scan_rows(list, budget));
         let last = self.best.last_key_value().map(|(rank, _)| rank.clone());
-        let rows = self.present_rows(list, budget);
+        let rows = self.take_current_rows(list, budget);
         let views = rows.values().filter_map(|row| list.view(row));
-        let (rows, has_rest) = page(list.limit(), views, L::len_of, budget);
+        let (rows, has_rest) = take_page(list.limit(), views, L::text_bytes, budget);
         if rows.is_empty() && self.end.is_some() && last.is_some() {
             // All rows have gone meanwhile. A client needs one to ask for the next page.
             *self = Self {
@@ -112,43 +112,43 @@ impl<N: Default> PageSearch<N> {
         Poll::Ready(RowPage { rows, more })
     }
 
-    fn search<L: RowSource<Name = N>>(
+    fn scan_rows<L: RowSource<Name = N>>(
         &mut self,
         list: &mut L,
         budget: &mut ReadBudget,
     ) -> Poll<()> {
         let (mut rank, mut last) = (Rank::new(), None);
         for row in list.rows(self.visited.as_ref()) {
-            budget.count_record();
+            budget.charge_record();
             rank.clear();
             list.write_rank(&row, &mut rank, budget);
-            let is_selected = match self.has_room_for(&rank) {
-                true => list.selects(&row, budget),
+            let is_selected = match self.is_within_page(&rank) {
+                true => list.is_selected(&row, budget),
                 false => Poll::Ready(false),
             };
             if is_selected == Poll::Ready(true) {
-                budget.count_record();
-                let found = (L::name(&row), list.fingerprint(&row));
+                budget.charge_record();
+                let found = (L::row_name(&row), list.fingerprint(&row));
                 self.add(rank.clone(), found, list.limit());
                 if self.end.is_some() && list.is_in_index_order() {
                     break;
                 }
             }
             if is_selected != Poll::Ready(true) || !list.is_in_index_order() {
-                budget.count_passed();
+                budget.charge_skipped_record();
             }
             if is_selected.is_ready() {
                 last = Some(row);
             }
             if is_selected.is_pending() || budget.poll().is_pending() {
-                self.visited = last.as_ref().map(L::name).or(self.visited.take());
+                self.visited = last.as_ref().map(L::row_name).or(self.visited.take());
                 return Poll::Pending;
             }
         }
         Poll::Ready(())
     }
 
-    fn has_room_for(&self, rank: &Rank) -> bool {
+    fn is_within_page(&self, rank: &Rank) -> bool {
         self.start.as_ref().is_none_or(|start| rank > start)
             && self.end.as_ref().is_none_or(|end| rank < end)
     }
@@ -165,14 +165,14 @@ impl<N: Default> PageSearch<N> {
     }
 
     /// Takes the best rows that still belong on the page, by their present ranks.
-    fn present_rows<L: RowSource<Name = N>>(
+    fn take_current_rows<L: RowSource<Name = N>>(
         &mut self,
         list: &mut L,
         budget: &mut ReadBudget,
     ) -> BTreeMap<Rank, L::Row> {
         let best = core::mem::take(&mut self.best).into_iter();
         let present = best.filter_map(|(mut rank, (name, fingerprint))| {
-            budget.count_record();
+            budget.charge_record();
             let row = list.find(&name)?;
             if list.fingerprint(&row) == fingerprint {
                 return Some((rank, row));
@@ -180,7 +180,7 @@ impl<N: Default> PageSearch<N> {
             rank.clear();
             list.write_rank(&row, &mut rank, budget);
             let stays =
-                self.has_room_for(&rank) && list.selects(&row, budget) != Poll::Ready(false);
+                self.is_within_page(&rank) && list.is_selected(&row, budget) != Poll::Ready(false);
             stays.then_some((rank, row))
         });
         present.collect()

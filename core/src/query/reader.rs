@@ -55,7 +55,7 @@ impl<'a> QueryReader<'a> {
     }
 
     /// What would become of a command.
-    pub(crate) fn dry_run(
+    pub(crate) fn poll_dry_run(
         self,
         command: &Command,
         progress: &mut QueryProgress,
@@ -68,8 +68,10 @@ impl<'a> QueryReader<'a> {
 
 impl QueryProgress {
     /// Answers a query at once.
-    pub(super) fn at_once<T>(mut query: impl FnMut(&mut Self, &mut ReadBudget) -> Poll<T>) -> T {
+    pub(super) fn run_to_completion<T>(
+        mut query: impl FnMut(&mut Self, &mut ReadBudget) -> Poll<T>,
+    ) -> T {
         let mut progress = Self::default();
-        ReadBudget::unlimited(|budget| query(&mut progress, budget))
+        ReadBudget::run_to_completion(|budget| query(&mut progress, budget))
     }
 }

@@ -2,8 +2,8 @@
 
 use super::page_search::{Rank, RowSource};
 use super::{
-    BlockedView, QueryProgress, QueryReader, Selector, SessionView, WaitingView, is_selected, page,
-    page_within, terms,
+    BlockedView, QueryProgress, QueryReader, Selector, SessionView, WaitingView, is_selected,
+    selector_term_count, take_page, take_page_within,
 };
 use crate::base::ids::{Fence, RequestSeq, SessionId, TicketId};
 use crate::base::limits::{HOLDER_BYTES_MAX, KEY_BYTES_MAX, PAGE_MAX, SESSION_WINDOW};
@@ -31,9 +31,9 @@ pub struct SessionQuery {
 }
 
 impl SessionQuery {
-    fn selects(&self, name: &[u8]) -> bool {
+    fn matches_name(&self, name: &[u8]) -> bool {
         self.selector.as_ref().is_none_or(|selector| {
-            let pairs = session_name::pairs(name).and_then(Result::ok);
+            let pairs = session_name::parse_pairs(name).and_then(Result::ok);
             pairs.is_some_and(|pairs| selector.matches(pairs.as_bytes()))
         })
     }
@@ -98,7 +98,7 @@ pub struct SessionContents {
 impl QueryReader<'_> {
     /// Continues to list the sessions that `query` selects, at most its limit and `PAGE_MAX`. A
     /// reader with limited sight only gets sessions with a lock that it may see, and only those locks.
-    pub(crate) fn sessions(
+    pub(crate) fn poll_sessions(
         self,
         query: &SessionQuery,
         progress: &mut QueryProgress,
@@ -119,7 +119,7 @@ impl QueryReader<'_> {
 
     /// Continues to list the waiting claims that `query` selects, at most its limit and `PAGE_MAX`. A
     /// claim is left out if the reader may not see all of its locks.
-    pub(crate) fn waiting(
+    pub(crate) fn poll_waiting_claims(
         self,
         query: &TicketQuery,
         progress: &mut QueryProgress,
@@ -138,38 +138,40 @@ impl QueryReader<'_> {
 
     /// The content of one session, with its grants after the fence `after`, or the reason why there
     /// is no such session. If that grant has ended, the start of the page is searched in slices.
-    pub(crate) fn session_contents(
+    pub(crate) fn poll_session_contents(
         self,
         (id, after): (SessionId, Fence),
         progress: &mut QueryProgress,
         budget: &mut ReadBudget,
     ) -> Poll<Result<SessionContents, Refusal>> {
         let (machine, zone, now) = (self.machine, self.zone, self.now);
-        let next = machine.next_seq(zone, id)?;
+        let next = machine.next_request_seq(zone, id)?;
         let (_, last) = progress.grant.get_or_insert((id, after));
-        let grants = machine.keys_held_in((zone, id), *last);
+        let grants = machine.session_keys_after((zone, id), *last);
         for (fence, _) in grants.take_while(|(fence, _)| *fence <= after) {
             *last = fence;
-            budget.count_record();
+            budget.charge_record();
             ready!(budget.poll());
         }
         let session = machine.session_view(zone, id, now);
         let session = session.ok_or(Refusal::SessionGone)?;
-        let grants = machine.grants_in((zone, id), *last, now);
-        let (grants, more) = page(PAGE_MAX, grants, len_of_grant, budget);
+        let grants = machine.session_grant_views((zone, id), *last, now);
+        let (grants, more) = take_page(PAGE_MAX, grants, grant_text_bytes, budget);
         let is_first = after == Fence::default();
-        let waiting = machine.waiting_in(zone, id, now).take_while(|_| is_first);
+        let waiting = machine
+            .session_waiting_views(zone, id, now)
+            .take_while(|_| is_first);
         // Later pages do not repeat the waiting claims, so this page has room for as many as a session
         // can have.
         let window = usize::try_from(SESSION_WINDOW).unwrap_or(PAGE_MAX);
         let bytes = window * (KEY_BYTES_MAX + HOLDER_BYTES_MAX);
-        let (waiting, _) = page_within((bytes, PAGE_MAX), waiting, len_of_waiting, budget);
+        let (waiting, _) = take_page_within((bytes, PAGE_MAX), waiting, waiting_text_bytes, budget);
         Poll::Ready(Ok(SessionContents {
             session: id,
             identifier: session.identifier,
             ttl_ms: session.ttl_ms,
             remaining_ms: session.remaining_ms,
-            grace_ms: machine.grace_of(zone, id),
+            grace_ms: machine.session_grace_ms(zone, id),
             next,
             grants,
             more,
@@ -178,9 +180,9 @@ impl QueryReader<'_> {
     }
 
     /// Whether the reader may see a lock.
-    pub(super) fn sees(self, key: &[u8], budget: &mut ReadBudget) -> bool {
-        budget.count_passes(key, self.sight.patterns());
-        self.sight.has(key)
+    pub(super) fn can_see(self, key: &[u8], budget: &mut ReadBudget) -> bool {
+        budget.charge_passes(key, self.sight.pattern_count());
+        self.sight.contains(key)
     }
 }
 
@@ -193,20 +195,20 @@ struct SessionRows<'a> {
 
 impl SessionRows<'_> {
     /// Whether a session holds or wants a lock that the reader may see.
-    fn is_seen(&mut self, id: SessionId, budget: &mut ReadBudget) -> Poll<bool> {
+    fn is_visible(&mut self, id: SessionId, budget: &mut ReadBudget) -> Poll<bool> {
         let (reader, session) = (self.reader, (self.reader.zone, id));
         let last = self.grant.filter(|(of, _)| *of == id);
         let (_, last) = last.unwrap_or_default();
-        for (fence, mut keys) in reader.machine.keys_held_in(session, last) {
-            budget.count_record();
-            if keys.any(|key| reader.sees(key, budget)) {
+        for (fence, mut keys) in reader.machine.session_keys_after(session, last) {
+            budget.charge_record();
+            if keys.any(|key| reader.can_see(key, budget)) {
                 return Poll::Ready(true);
             }
             self.grant = Some((id, fence));
             ready!(budget.poll());
         }
-        let mut wanted = reader.machine.keys_wanted_in(session);
-        Poll::Ready(wanted.any(|key| reader.sees(key, budget)))
+        let mut wanted = reader.machine.session_keys_requested(session);
+        Poll::Ready(wanted.any(|key| reader.can_see(key, budget)))
     }
 }
 
@@ -224,7 +226,7 @@ impl<'a> RowSource for SessionRows<'a> {
         self.reader.machine.sessions_after(self.reader.zone, after)
     }
 
-    fn name(id: &SessionId) -> SessionId {
+    fn row_name(id: &SessionId) -> SessionId {
         *id
     }
 
@@ -236,37 +238,37 @@ impl<'a> RowSource for SessionRows<'a> {
         rank.extend(id.get().to_be_bytes());
     }
 
-    fn selects(&mut self, id: &SessionId, budget: &mut ReadBudget) -> Poll<bool> {
+    fn is_selected(&mut self, id: &SessionId, budget: &mut ReadBudget) -> Poll<bool> {
         let (reader, query) = (self.reader, self.query);
-        let name = reader.machine.identifier_of(reader.zone, *id);
+        let name = reader.machine.session_identifier(reader.zone, *id);
         let Some(name) = name.filter(|name| name.starts_with(&query.prefix)) else {
             return Poll::Ready(false);
         };
         if let Some(selector) = &query.selector {
-            budget.count_passes(name, PARSE_PASSES + selector.terms());
+            budget.charge_passes(name, PARSE_PASSES + selector.term_count());
         }
-        if !query.selects(name) {
+        if !query.matches_name(name) {
             return Poll::Ready(false);
         }
-        match reader.sight.has_all() {
+        match reader.sight.contains_all() {
             true => Poll::Ready(true),
-            false => self.is_seen(*id, budget),
+            false => self.is_visible(*id, budget),
         }
     }
 
     fn view(&self, id: &SessionId) -> Option<SessionView> {
         let (machine, zone) = (self.reader.machine, self.reader.zone);
         let mut view = machine.session_view(zone, *id, self.reader.now)?;
-        let is_seen = |key: &[u8]| self.reader.sight.has(key);
+        let is_seen = |key: &[u8]| self.reader.sight.contains(key);
         view.locks.retain(|key| is_seen(key.as_bytes()));
         view.tickets.retain(|ticket| {
-            let hidden = machine.lock_besides(zone, LockOwnerRef::Ticket(*ticket), is_seen);
+            let hidden = machine.find_unmatched_lock(zone, LockOwnerRef::Ticket(*ticket), is_seen);
             hidden.is_none()
         });
         Some(view)
     }
 
-    fn len_of(view: &SessionView) -> usize {
+    fn text_bytes(view: &SessionView) -> usize {
         let keys = view.locks.iter().map(|key| key.as_bytes().len());
         view.identifier.len() + keys.sum::<usize>()
     }
@@ -291,7 +293,7 @@ impl<'a> RowSource for TicketRows<'a> {
         self.reader.machine.tickets_after(self.reader.zone, after)
     }
 
-    fn name(id: &TicketId) -> u64 {
+    fn row_name(id: &TicketId) -> u64 {
         id.get()
     }
 
@@ -304,14 +306,14 @@ impl<'a> RowSource for TicketRows<'a> {
         rank.extend(id.get().to_be_bytes());
     }
 
-    fn selects(&mut self, id: &TicketId, budget: &mut ReadBudget) -> Poll<bool> {
+    fn is_selected(&mut self, id: &TicketId, budget: &mut ReadBudget) -> Poll<bool> {
         let (reader, selector) = (self.reader, self.query.selector.as_ref());
         let keys = reader.machine.keys_of_ticket(reader.zone, *id);
         let (mut is_meant, mut is_seen) = (false, true);
         for key in keys.into_iter().flatten() {
-            budget.count_passes(key, 1 + terms(selector));
+            budget.charge_passes(key, 1 + selector_term_count(selector));
             is_meant = is_meant || is_selected(key, &self.query.prefix, selector);
-            is_seen = is_seen && reader.sees(key, budget);
+            is_seen = is_seen && reader.can_see(key, budget);
         }
         Poll::Ready(is_meant && is_seen)
     }
@@ -320,23 +322,24 @@ impl<'a> RowSource for TicketRows<'a> {
         let reader = self.reader;
         let mut view = reader.machine.blocked_view(reader.zone, *id, reader.now)?;
         // The holders of a limit may have other pairs than the claim.
-        view.by.retain(|by| reader.sight.has(by.key.as_bytes()));
+        view.by
+            .retain(|by| reader.sight.contains(by.key.as_bytes()));
         Some(view)
     }
 
-    fn len_of(view: &BlockedView) -> usize {
+    fn text_bytes(view: &BlockedView) -> usize {
         let by = view.by.iter();
         let by = by.map(|one| one.key.as_bytes().len() + one.holder.len());
-        len_of_waiting(&view.claim) + by.sum::<usize>()
+        waiting_text_bytes(&view.claim) + by.sum::<usize>()
     }
 }
 
-fn len_of_grant(grant: &Grant) -> usize {
+fn grant_text_bytes(grant: &Grant) -> usize {
     let keys = grant.parts.iter().map(|part| part.key.as_bytes().len());
     grant.holder.len() + keys.sum::<usize>()
 }
 
-fn len_of_waiting(view: &WaitingView) -> usize {
+fn waiting_text_bytes(view: &WaitingView) -> usize {
     let keys = view.parts.iter().map(|part| part.key.as_bytes().len());
     view.waiter.holder.len() + keys.sum::<usize>()
 }

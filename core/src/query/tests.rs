@@ -24,7 +24,9 @@ fn sessions(
     now: ClusterTime,
 ) -> SessionPage {
     let reader = QueryReader::new(machine, zone, sight, now);
-    QueryProgress::at_once(|progress, budget| reader.sessions(query, progress, budget))
+    QueryProgress::run_to_completion(|progress, budget| {
+        reader.poll_sessions(query, progress, budget)
+    })
 }
 
 fn waiting(
@@ -35,7 +37,9 @@ fn waiting(
     now: ClusterTime,
 ) -> TicketPage {
     let reader = QueryReader::new(machine, zone, sight, now);
-    QueryProgress::at_once(|progress, budget| reader.waiting(query, progress, budget))
+    QueryProgress::run_to_completion(|progress, budget| {
+        reader.poll_waiting_claims(query, progress, budget)
+    })
 }
 
 /// A machine in which these locks are held for ten seconds.
@@ -532,7 +536,8 @@ fn a_session_hears_of_all_that_it_waits_with() {
     machine.apply(Slot::new(2), &entry, &mut Vec::new());
     let (sight, first) = (PermittedLocks::ALL, (session, Fence::default()));
     let reader = QueryReader::new(&machine, zone, &sight, ClusterTime::ZERO);
-    let of =
-        QueryProgress::at_once(|progress, budget| reader.session_contents(first, progress, budget));
+    let of = QueryProgress::run_to_completion(|progress, budget| {
+        reader.poll_session_contents(first, progress, budget)
+    });
     assert_eq!(of.unwrap().waiting.len(), 40);
 }

@@ -85,33 +85,33 @@ impl Acceptor {
         self.promised
     }
 
-    pub(super) fn seen(&self) -> Ballot {
+    pub(super) fn highest_seen_ballot(&self) -> Ballot {
         self.seen.max(self.promised)
     }
 
     /// Remembers a ballot that a new one must exceed. Ballots of later epochs are ignored.
-    pub(super) fn see(&mut self, ballot: Ballot) {
+    pub(super) fn observe_ballot(&mut self, ballot: Ballot) {
         if ballot.epoch <= self.epoch {
             self.seen = self.seen.max(ballot);
         }
     }
 
-    pub(super) const fn go_to(&mut self, epoch: Epoch) {
+    pub(super) const fn set_epoch(&mut self, epoch: Epoch) {
         self.epoch = epoch;
     }
 
-    pub(super) fn wrote(&mut self, record: RecordNo) {
+    pub(super) fn on_record_appended(&mut self, record: RecordNo) {
         self.record = self.record.max(record);
     }
 
     /// Whether a superblock write is under way; the next one waits for it (rule 4).
-    pub(super) fn is_writing(&self) -> bool {
+    pub(super) fn is_writing_superblock(&self) -> bool {
         self.durable != self.promised
     }
 
     /// The maximum size of the part of a promise that begins at `first`. A part that is requested
     /// again keeps its size.
-    fn part_bytes(&mut self, ballot: Ballot, first: Slot) -> usize {
+    fn promise_part_bytes(&mut self, ballot: Ballot, first: Slot) -> usize {
         let before = self.told.filter(|told| told.ballot == ballot);
         let bytes_max = before.map_or(FIRST_PART_BYTES, |told| {
             let is_next = first > told.first;
@@ -130,7 +130,10 @@ impl Acceptor {
     /// done [`Effect::Promise`].
     pub(super) fn promise(&mut self, ballot: Ballot, out: &mut Vec<Effect>) {
         assert!(ballot > self.promised, "promises only grow");
-        assert!(!self.is_writing(), "one superblock write at a time");
+        assert!(
+            !self.is_writing_superblock(),
+            "one superblock write at a time"
+        );
         self.promised = ballot;
         let membership = None;
         out.push(Effect::Promise { ballot, membership });
@@ -138,9 +141,12 @@ impl Acceptor {
 
     /// Closes every ballot of the epochs before `next`.
     pub(super) fn begin_epoch(&mut self, next: &Membership, out: &mut Vec<Effect>) {
-        let ballot = Ballot::opening(next.epoch());
+        let ballot = Ballot::epoch_floor(next.epoch());
         assert!(ballot > self.promised, "epochs go forward");
-        assert!(!self.is_writing(), "one superblock write at a time");
+        assert!(
+            !self.is_writing_superblock(),
+            "one superblock write at a time"
+        );
         self.promised = ballot;
         let membership = Some(next.clone());
         out.push(Effect::Promise { ballot, membership });
@@ -151,7 +157,7 @@ impl Acceptor {
             return Err("a promise is durable that was not made");
         }
         if log
-            .opens()
+            .open_slots()
             .any(|(_, open)| open.ballot > Some(self.durable))
         {
             return Err("something is accepted above the durable promise");
@@ -170,18 +176,18 @@ impl Replica {
         );
         self.acceptor.durable = ballot;
         if self.epoch_change.is_beginning() {
-            return self.epoch_begun(out);
+            return self.on_epoch_durable(out);
         }
         if let Role::Preparing(preparing) = &self.role
             && preparing.ballot() == ballot
         {
             if !self.is_between_epochs() {
-                self.prepare(out);
+                self.begin_prepare_phase(out);
             }
         } else if ballot.node != self.config.me() {
             self.election.wait_for_candidate(self.now);
             // The ballot's leader may have sent accepts before they could be written here.
-            self.nack(ballot.node, ballot, self.log.decided().next(), out);
+            self.send_nack(ballot.node, ballot, self.log.decided().next(), out);
         }
     }
 
@@ -194,31 +200,33 @@ impl Replica {
     ) {
         // A message of a later epoch starts catching up, never a promise (rule 28).
         let is_ours = ballot.node == from && ballot.epoch == self.config.epoch();
-        if !is_ours || self.is_between_epochs() || !self.config.votes(self.config.me()) {
+        if !is_ours || self.is_between_epochs() || !self.config.is_voter(self.config.me()) {
             return;
         }
-        self.acceptor.see(ballot);
+        self.acceptor.observe_ballot(ballot);
         if ballot < self.acceptor.promised {
-            return self.nack(from, ballot, self.log.decided().next(), out);
+            return self.send_nack(from, ballot, self.log.decided().next(), out);
         }
         let is_new = ballot > self.acceptor.promised;
-        if self.acceptor.is_writing() {
+        if self.acceptor.is_writing_superblock() {
             return; // it asks again (rule 4), or is answered when the promise is durable
         }
         if is_new {
             self.acceptor.promise(ballot, out);
-            self.follow(out);
+            self.become_follower(out);
         }
         if is_new || goes_on {
             self.election.wait_for_candidate(self.now);
             if matches!(self.role, Role::Polling(_)) {
-                self.follow(out);
+                self.become_follower(out);
             }
         }
         if let Some(first) = first {
-            let bytes_max = self.acceptor.part_bytes(ballot, first);
+            let bytes_max = self.acceptor.promise_part_bytes(ballot, first);
             let bytes_max = bytes_max.min(self.bounds.batch_bytes);
-            let message = self.promise_part(first, bytes_max).under(ballot);
+            let message = self
+                .build_promise_part(first, bytes_max)
+                .into_message(ballot);
             out.push(Effect::Send {
                 to: from,
                 message,
@@ -230,10 +238,10 @@ impl Replica {
     /// Builds a part of a promise (phase 1b) that begins at slot `from` and fits a frame. The
     /// candidate then asks for the next part. Each part covers all slots of its range, so it stays
     /// valid if slots are decided between two parts. Decided slots are not reported (rule 2).
-    pub(super) fn promise_part(&self, from: Slot, bytes_max: usize) -> PromisePart {
+    pub(super) fn build_promise_part(&self, from: Slot, bytes_max: usize) -> PromisePart {
         let first = from.max(self.log.decided().next());
         let (mut reports, mut bytes, mut next) = (Vec::new(), 0, None);
-        for (slot, open) in self.log.opens_from(first) {
+        for (slot, open) in self.log.open_slots_from(first) {
             bytes += open.entry.bytes().len();
             if bytes > bytes_max && !reports.is_empty() {
                 next = Some(slot);
@@ -251,8 +259,8 @@ impl Replica {
             first,
             next,
             decided: self.log.decided(),
-            heard: self.election.heard(),
-            started: self.log.started(),
+            heard: self.election.reportable_time(),
+            started: self.log.latest_leader_start(),
             reports,
         }
     }
@@ -266,44 +274,44 @@ impl Replica {
     ) {
         let ballot = accept.ballot;
         if ballot.epoch > self.config.epoch() {
-            self.catchup.learn(from, accept.commit);
+            self.catchup.on_peer_decided(from, accept.commit);
         }
         let is_ours = ballot.node == from && ballot.epoch == self.config.epoch();
         if !is_ours || self.is_between_epochs() {
             return;
         }
-        self.acceptor.see(ballot);
+        self.acceptor.observe_ballot(ballot);
         if ballot < self.acceptor.promised {
-            return self.nack(from, ballot, self.log.decided().next(), out);
+            return self.send_nack(from, ballot, self.log.decided().next(), out);
         }
-        if !self.has_promised(ballot, out) {
+        if !self.ensure_promised(ballot, out) {
             return; // this server asks for it again once the promise is durable
         }
-        self.catchup.learn(from, accept.commit);
-        if self.is_full() {
+        self.catchup.on_peer_decided(from, accept.commit);
+        if self.is_disk_full() {
             return; // as if it were lost: it comes again once there is room
         }
-        self.meet_frontier(ballot, accept.base, out);
+        self.update_frontier(ballot, accept.base, out);
         let upto_before = self.acceptor.frontier.upto;
         if accept.first > upto_before.next() {
-            return self.nack(from, ballot, upto_before.next(), out);
+            return self.send_nack(from, ballot, upto_before.next(), out);
         }
         let is_empty = entries.is_empty();
-        if !self.accept_all(accept, entries, out) {
+        if !self.accept_entries(accept, entries, out) {
             return;
         }
         self.decide_upto(accept.commit, ballot);
         if !is_empty {
-            self.say_accepted(out);
+            self.send_accepted(out);
         }
     }
 
     /// Promises the ballot of an accept that this server never saw a `Prepare` for. Returns whether
     /// the promise is durable.
-    fn has_promised(&mut self, ballot: Ballot, out: &mut Vec<Effect>) -> bool {
-        if ballot > self.acceptor.promised && !self.acceptor.is_writing() {
+    fn ensure_promised(&mut self, ballot: Ballot, out: &mut Vec<Effect>) -> bool {
+        if ballot > self.acceptor.promised && !self.acceptor.is_writing_superblock() {
             self.acceptor.promise(ballot, out);
-            self.follow(out);
+            self.become_follower(out);
         }
         ballot == self.acceptor.durable
     }
@@ -313,7 +321,7 @@ impl Replica {
     ///
     /// An acknowledgement may rely on decided slots, so the log must record how far it is decided.
     /// Otherwise the server would seem to have lost them after a restart.
-    fn meet_frontier(&mut self, ballot: Ballot, base: Slot, out: &mut Vec<Effect>) {
+    fn update_frontier(&mut self, ballot: Ballot, base: Slot, out: &mut Vec<Effect>) {
         if self.acceptor.frontier.ballot != ballot {
             self.acceptor.frontier = AcceptFrontier {
                 ballot,
@@ -322,18 +330,18 @@ impl Replica {
             };
         }
         if self.acceptor.frontier.upto < self.log.decided() {
-            self.hint(out);
+            self.append_decided_hint(out);
         }
         let frontier = &mut self.acceptor.frontier;
         frontier.upto = frontier.upto.max(self.log.decided());
-        while self.log.holds(frontier.upto.next(), ballot) {
+        while self.log.has_value_of_ballot(frontier.upto.next(), ballot) {
             frontier.upto = frontier.upto.next();
         }
     }
 
     /// Accepts the new entries in order. Returns false if the ballot has two values for a slot, or
     /// if its leader was replaced.
-    fn accept_all(
+    fn accept_entries(
         &mut self,
         accept: AcceptHeader,
         entries: Vec<Entry>,
@@ -341,7 +349,7 @@ impl Replica {
     ) -> bool {
         let mut slot = accept.first;
         for entry in entries {
-            if !is_sign_of(accept.ballot, slot, &entry) {
+            if !has_no_misplaced_stop_sign(accept.ballot, slot, &entry) {
                 return false;
             }
             if self.is_decided_otherwise(slot, &entry) {
@@ -350,14 +358,14 @@ impl Replica {
                 return false;
             }
             if slot > self.acceptor.frontier.upto {
-                if !self.has_room_for(slot) {
+                if !self.can_open_slot(slot) {
                     break; // the leader sends it again when a lower slot is decided
                 }
                 let streak_min = self.bounds.streak_to_defer;
                 self.deferred.on_accepted(slot, self.now, streak_min);
-                self.accept(accept.ballot, accept.base, slot, entry, out);
+                self.accept_entry(accept.ballot, accept.base, slot, entry, out);
                 self.acceptor.frontier.upto = slot;
-            } else if self.contradicts(accept.ballot, slot, &entry) {
+            } else if self.has_conflicting_entry(accept.ballot, slot, &entry) {
                 out.push(Effect::TwoValues {
                     slot,
                     ballot: accept.ballot,
@@ -372,15 +380,15 @@ impl Replica {
     /// Whether `slot` may be open. A slot that is open already takes no more room. The first
     /// undecided slot is always taken: otherwise the entries that several leaders left open could
     /// fill the log and stop every later leader.
-    fn has_room_for(&self, slot: Slot) -> bool {
+    fn can_open_slot(&self, slot: Slot) -> bool {
         slot == self.log.decided().next()
-            || self.log.open(slot).is_some()
+            || self.log.open_slot(slot).is_some()
             || self.log.open_count() < 2 * self.bounds.open_slots
     }
 
     /// Accepts an entry (phase 2b). The caller has checked the promise, and that no slot is missing
     /// before `slot`.
-    pub(super) fn accept(
+    pub(super) fn accept_entry(
         &mut self,
         ballot: Ballot,
         base: Slot,
@@ -394,7 +402,7 @@ impl Replica {
         );
         assert!(slot > base, "nothing is proposed at or below the base");
         if self.log.decided().get() >= self.acceptor.hinted.get() + HINT_SLOTS {
-            self.hint(out);
+            self.append_decided_hint(out);
         }
         let record = Record::Accepted {
             ballot,
@@ -402,9 +410,9 @@ impl Replica {
             slot,
             entry: entry.clone(),
         };
-        let record = self.append(record, out);
-        self.acceptor.wrote(record);
-        self.election.accepted(ballot, entry.stamp());
+        let record = self.append_record(record, out);
+        self.acceptor.on_record_appended(record);
+        self.election.on_entry_accepted(ballot, entry.stamp());
         let ballot = Some(ballot);
         self.log.accept(slot, OpenSlot { ballot, entry });
         record
@@ -412,30 +420,33 @@ impl Replica {
 
     /// Records in the log how far it is decided. A restart votes from there, and acknowledgements
     /// that rely on decided slots survive it.
-    fn hint(&mut self, out: &mut Vec<Effect>) {
+    fn append_decided_hint(&mut self, out: &mut Vec<Effect>) {
         let upto = self.log.decided();
         if upto > self.acceptor.hinted {
             self.acceptor.hinted = upto;
-            let record = self.append(Record::DecidedHint { upto }, out);
-            self.acceptor.wrote(record);
+            let record = self.append_record(Record::DecidedHint { upto }, out);
+            self.acceptor.on_record_appended(record);
         }
     }
 
-    fn contradicts(&self, ballot: Ballot, slot: Slot, entry: &Entry) -> bool {
-        let open = self.log.open(slot);
+    fn has_conflicting_entry(&self, ballot: Ballot, slot: Slot, entry: &Entry) -> bool {
+        let open = self.log.open_slot(slot);
         let held = open.filter(|open| open.ballot == Some(ballot));
         held.is_some_and(|held| held.entry.hash() != entry.hash())
     }
 
     fn is_decided_otherwise(&self, slot: Slot, entry: &Entry) -> bool {
-        let known_open = self.log.open(slot).filter(|open| open.ballot.is_none());
+        let known_open = self
+            .log
+            .open_slot(slot)
+            .filter(|open| open.ballot.is_none());
         let known = known_open
             .map(|open| &open.entry)
             .or_else(|| self.log.decided_entry(slot));
         known.is_some_and(|known| known.hash() != entry.hash())
     }
 
-    pub(super) fn say_accepted(&mut self, out: &mut Vec<Effect>) {
+    pub(super) fn send_accepted(&mut self, out: &mut Vec<Effect>) {
         let AcceptFrontier { ballot, upto, .. } = self.acceptor.frontier;
         if ballot == self.acceptor.promised && ballot.node != self.config.me() {
             let until = DurabilityBarrier::Record(self.acceptor.record);
@@ -450,18 +461,18 @@ impl Replica {
 
     /// Acknowledges again after catching up, which may have moved the frontier. The leader waits
     /// for that.
-    pub(super) fn say_caught_up(&mut self, out: &mut Vec<Effect>) {
+    pub(super) fn send_accepted_after_catch_up(&mut self, out: &mut Vec<Effect>) {
         let AcceptFrontier { ballot, base, .. } = self.acceptor.frontier;
         let is_ours = ballot == self.acceptor.durable && ballot != Ballot::ZERO;
         if is_ours && !self.is_between_epochs() {
-            self.meet_frontier(ballot, base, out);
-            self.say_accepted(out);
+            self.update_frontier(ballot, base, out);
+            self.send_accepted(out);
         }
     }
 
     /// Refuses an accept or a prepare. It sends the same refusal only once per `RANK_DELAY`, since
     /// one lost frame causes many gaps.
-    fn nack(&mut self, to: NodeId, ballot: Ballot, want: Slot, out: &mut Vec<Effect>) {
+    fn send_nack(&mut self, to: NodeId, ballot: Ballot, want: Slot, out: &mut Vec<Effect>) {
         let promised = self.acceptor.promised;
         let recent = self.acceptor.nacked.is_some_and(|(slot, at)| {
             slot == want && ballot == promised && self.now.since(at) < RANK_DELAY
@@ -484,7 +495,7 @@ impl Replica {
 
 /// Whether the entry is no stop-sign, or one that ends this ballot's epoch at this slot. Any other
 /// stop-sign is a bug of its leader that no restart would repair.
-fn is_sign_of(ballot: Ballot, slot: Slot, entry: &Entry) -> bool {
+fn has_no_misplaced_stop_sign(ballot: Ballot, slot: Slot, entry: &Entry) -> bool {
     let next = entry.next_membership();
     next.is_none_or(|next| next.base() == slot && next.epoch() == ballot.epoch.next())
 }

@@ -12,7 +12,7 @@ use core::time::Duration;
 
 /// How long the log is behind before this server asks a peer. Usually the missing entries are
 /// already on their way.
-const BEHIND: Duration = PING_INTERVAL;
+const CATCH_UP_DELAY: Duration = PING_INTERVAL;
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct CatchUp {
@@ -35,7 +35,7 @@ impl CatchUp {
         }
     }
 
-    pub(super) fn learn(&mut self, from: NodeId, decided: Slot) {
+    pub(super) fn on_peer_decided(&mut self, from: NodeId, decided: Slot) {
         if decided > self.known {
             self.known = decided;
             self.source = Some(from);
@@ -46,36 +46,36 @@ impl CatchUp {
 impl Replica {
     pub(super) fn tick_catchup(&mut self, out: &mut Vec<Effect>) {
         let decided = self.log.decided();
-        if self.awaits_snapshot() || !self.may_learn() {
+        if self.is_awaiting_snapshot() || !self.can_learn_entries() {
             self.catchup.since = self.now;
         }
         if decided != self.catchup.decided || self.catchup.known <= decided {
             self.catchup.decided = decided;
             self.catchup.since = self.now;
-        } else if self.now.since(self.catchup.since) >= BEHIND {
+        } else if self.now.since(self.catchup.since) >= CATCH_UP_DELAY {
             self.catchup.since = self.now;
-            self.ask_catch_up(out);
+            self.request_catch_up(out);
         }
     }
 
     /// Whether entries can be learned. They are also written to the log, so a server whose disk is
     /// full or hangs takes none. Otherwise they would pile up in memory.
-    fn may_learn(&self) -> bool {
-        !self.is_full() && !self.disk.hangs(self.now)
+    fn can_learn_entries(&self) -> bool {
+        !self.is_disk_full() && !self.disk.is_hanging(self.now)
     }
 
     /// Whether entries are decided that this server cannot learn, because of its disk.
     pub(super) fn is_stuck_behind(&self) -> bool {
-        self.catchup.known > self.log.decided() && !self.may_learn()
+        self.catchup.known > self.log.decided() && !self.can_learn_entries()
     }
 
     pub(super) fn catchup_wake_at(&self) -> Option<HostTime> {
-        let is_behind = self.catchup.known > self.log.decided() && !self.awaits_snapshot();
-        is_behind.then(|| self.catchup.since.plus(BEHIND))
+        let is_behind = self.catchup.known > self.log.decided() && !self.is_awaiting_snapshot();
+        is_behind.then(|| self.catchup.since.plus(CATCH_UP_DELAY))
     }
 
     /// Asks a server that has more. It picks another one each time, since the first may be gone.
-    fn ask_catch_up(&mut self, out: &mut Vec<Effect>) {
+    fn request_catch_up(&mut self, out: &mut Vec<Effect>) {
         let from = self.log.decided().next();
         let known = self.catchup.source.take();
         let others = || self.config.peers().chain(self.catchup.unknown_peer);
@@ -92,7 +92,7 @@ impl Replica {
         if first > self.log.decided() || first == Slot::new(0) {
             return;
         }
-        self.hold_log(from, first);
+        self.pin_log_for_peer(from, first);
         let peer = from;
         out.push(Effect::Load { peer, from: first });
     }
@@ -103,7 +103,7 @@ impl Replica {
     }
 
     /// Sends decided entries to `peer`, which asked for them.
-    pub fn give_decided(
+    pub fn send_decided(
         &self,
         peer: NodeId,
         first: Slot,
@@ -126,26 +126,26 @@ impl Replica {
         decided: Slot,
         out: &mut Vec<Effect>,
     ) {
-        self.catchup.learn(from, decided);
-        if !self.may_learn() {
+        self.catchup.on_peer_decided(from, decided);
+        if !self.can_learn_entries() {
             return; // the sender repeats it on request
         }
         let before = self.log.decided();
         let mut slot = first;
         for entry in entries {
             if slot == self.log.decided().next() {
-                if slot > self.commit() && self.leads() {
+                if slot > self.commit_slot() && self.is_leader() {
                     // Another leader decided this entry, so this one was replaced. If it went on,
                     // it would send that value under a ballot that proposed a different one.
-                    self.follow(out);
+                    self.become_follower(out);
                 }
                 self.learn_decided(slot, entry, out);
             }
             slot = slot.next();
         }
-        self.look_for_stop();
+        self.end_epoch_if_stopped();
         if self.log.decided() > before {
-            self.say_caught_up(out);
+            self.send_accepted_after_catch_up(out);
             if self.catchup.known > self.log.decided() {
                 let next = self.log.decided().next();
                 out.push(Effect::send(from, Message::CatchUp { from: next }));
@@ -168,13 +168,13 @@ impl Replica {
         }
         match message {
             Message::Ping { decided, .. } => {
-                self.catchup.learn(from, decided);
+                self.catchup.on_peer_decided(from, decided);
                 let has_more = decided > self.log.decided();
                 self.catchup.unknown_peer = has_more.then_some(from);
             }
             Message::Decided { .. }
             | Message::SnapshotOffer { .. }
-            | Message::SnapshotChunk { .. } => self.dispatch(from, message, out),
+            | Message::SnapshotChunk { .. } => self.dispatch_message(from, message, out),
             Message::Pong { .. }
             | Message::PreVote { .. }
             | Message::PreVoteReply { .. }
@@ -199,20 +199,20 @@ impl Replica {
     /// Records a decided entry as decided, never as accepted, because its ballot is not known (rule
     /// 11). Writes nothing if the log already holds this value.
     fn learn_decided(&mut self, slot: Slot, entry: Entry, out: &mut Vec<Effect>) {
-        self.election.settle(entry.stamp());
-        let open = self.log.open(slot);
+        self.election.on_entry_decided(entry.stamp());
+        let open = self.log.open_slot(slot);
         if open.is_none_or(|open| open.entry.hash() != entry.hash()) {
             let entry = entry.clone();
-            let record = self.append(Record::Decided { slot, entry }, out);
-            self.acceptor.wrote(record);
+            let record = self.append_record(Record::Decided { slot, entry }, out);
+            self.acceptor.on_record_appended(record);
         }
-        self.log.decide(entry);
-        self.log.settle();
+        self.log.decide_next(entry);
+        self.log.advance_decided();
     }
 
     /// Decides the entries up to `commit` that were accepted under `ballot`.
     pub(super) fn decide_upto(&mut self, commit: Slot, ballot: Ballot) {
         self.log.decide_upto(commit, ballot);
-        self.look_for_stop();
+        self.end_epoch_if_stopped();
     }
 }

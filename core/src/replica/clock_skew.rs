@@ -11,18 +11,18 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 /// How long the clocks are watched before they are compared.
-const WATCH: Duration = Duration::from_secs(10);
+const SAMPLE_PERIOD: Duration = Duration::from_secs(10);
 /// The minimum time between the two compared rounds. In less time no clock can gain or lose enough.
-const WATCHED: Duration = Duration::from_secs(8);
+const SAMPLE_SPAN_MIN: Duration = Duration::from_secs(8);
 /// Of the rounds within this time of the start, and of the end, the one with the most answers is
 /// compared.
-const EDGE: Duration = Duration::from_secs(1);
+const SAMPLE_EDGE: Duration = Duration::from_secs(1);
 /// A clock that gained or lost this much more than the median in that time is wrong. This is 5 %. A
 /// busy network alone shifts the measurement by 0.5 %.
-const OFF_MS: i64 = 500;
+const SKEW_MS_MAX: i64 = 500;
 /// An answer that took longer than this is ignored, because it is uncertain when the clock was
 /// read.
-const UNSURE: Duration = Duration::from_millis(100);
+const ROUND_TRIP_MAX: Duration = Duration::from_millis(100);
 /// The maximum number of rounds whose answers may still come.
 const OPEN_MAX: usize = 8;
 
@@ -56,19 +56,19 @@ impl SkewDetector {
 
     /// Takes the answer `clock_ns` of `node` to the round `number`, which was sent at `asked`. The
     /// answer arrived at `now`.
-    pub(super) fn hear(
+    pub(super) fn on_peer_clock(
         &mut self,
         node: NodeId,
         clock_ns: u64,
         (number, asked): (u64, HostTime),
         now: HostTime,
     ) {
-        if now.since(asked) > UNSURE {
+        if now.since(asked) > ROUND_TRIP_MAX {
             return;
         }
-        self.close(|round| now.since(round.asked) > UNSURE);
+        self.close_rounds(|round| now.since(round.asked) > ROUND_TRIP_MAX);
         if self.open.back().is_none_or(|last| last.number < number) {
-            self.close(|_| false);
+            self.close_rounds(|_| false);
             let shown = BTreeMap::new();
             self.open.push_back(ClockSample {
                 number,
@@ -83,22 +83,22 @@ impl SkewDetector {
     }
 
     /// Leaves a restarted server's clock out of the current comparison.
-    pub(super) fn forget(&mut self, node: NodeId) {
+    pub(super) fn forget_peer(&mut self, node: NodeId) {
         self.restarted.insert(node);
     }
 
     /// Closes the oldest open rounds that are `over`, or that are too many. A round is kept if it
     /// is the best first or last one to compare.
-    fn close(&mut self, over: impl Fn(&ClockSample) -> bool) {
+    fn close_rounds(&mut self, over: impl Fn(&ClockSample) -> bool) {
         while let Some(round) = self.open.pop_front() {
             if !over(&round) && self.open.len() + 1 < OPEN_MAX {
                 self.open.push_front(round);
                 return;
             }
-            let is_early = round.asked.since(self.since) <= EDGE;
+            let is_early = round.asked.since(self.since) <= SAMPLE_EDGE;
             let begins = |first: &ClockSample| is_early && round.shown.len() > first.shown.len();
             let ends = |last: &ClockSample| {
-                round.shown.len() >= last.shown.len() || round.asked.since(last.asked) > EDGE
+                round.shown.len() >= last.shown.len() || round.asked.since(last.asked) > SAMPLE_EDGE
             };
             if self.first.as_ref().is_none_or(begins) {
                 self.first = Some(round);
@@ -111,17 +111,17 @@ impl SkewDetector {
     /// Names each server whose clock is wrong, with the milliseconds that it gained on the others
     /// (negative if it lost). With fewer than three clocks it names none, since it cannot tell
     /// which one is wrong.
-    pub(super) fn judge(&mut self, me: NodeId, now: HostTime) -> Vec<(NodeId, i64)> {
-        if now.since(self.since) < WATCH {
+    pub(super) fn find_skewed_clocks(&mut self, me: NodeId, now: HostTime) -> Vec<(NodeId, i64)> {
+        if now.since(self.since) < SAMPLE_PERIOD {
             return Vec::new();
         }
-        self.close(|_| true);
+        self.close_rounds(|_| true);
         let watch = core::mem::replace(self, Self::new(now));
         let (Some(first), Some(last)) = (watch.first, watch.last) else {
             return Vec::new();
         };
         let here = last.asked.since(first.asked);
-        if here < WATCHED {
+        if here < SAMPLE_SPAN_MIN {
             return Vec::new();
         }
         let both = first.shown.iter().filter_map(|(node, before)| {
@@ -140,7 +140,7 @@ impl SkewDetector {
         let median = gains.get((gains.len() - 1) / 2);
         let median = median.map_or(0, |(gain, _)| *gain);
         let off = gains.iter().map(|(gain, node)| (*node, gain - median));
-        off.filter(|(_, gain)| gain.abs() > OFF_MS).collect()
+        off.filter(|(_, gain)| gain.abs() > SKEW_MS_MAX).collect()
     }
 }
 

@@ -3,7 +3,7 @@
 use super::message::{LeaderBeat, ObservedTime};
 use super::{Effect, Peer, Replica, Role};
 use crate::base::ids::{Ballot, Epoch, NodeId};
-use crate::base::limits::{CHECK_QUORUM, DISK_PATIENCE, ELECTION_TIMEOUT, RANK_DELAY};
+use crate::base::limits::{CHECK_QUORUM, DISK_TIMEOUT, ELECTION_TIMEOUT, RANK_DELAY};
 use crate::base::rng::Rng;
 use crate::base::time::{ClusterTime, HostTime};
 use alloc::vec::Vec;
@@ -17,14 +17,14 @@ pub(super) mod candidate;
 /// together.
 const JITTER_MS_MAX: u64 = 10;
 /// A peer that answered no ping for this long does not count as reachable.
-const SILENCE: Duration = Duration::from_millis(120);
+const PEER_TIMEOUT: Duration = Duration::from_millis(120);
 /// How long a candidate waits for the next answer before it starts again, unless it waits for
 /// disks.
-pub(super) const TRY: Duration = CHECK_QUORUM;
+pub(super) const CANDIDATE_TIMEOUT: Duration = CHECK_QUORUM;
 
 /// How long a server lets others stand first after its proposals or the promises to it did not get
 /// through.
-const STEP_ASIDE: Duration = Duration::from_secs(1);
+const DEFER_CANDIDACY_FOR: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct ElectionState {
@@ -60,34 +60,33 @@ impl ElectionState {
         }
     }
 
-    pub(super) const fn freshest(&self) -> LeaderBeat {
+    pub(super) const fn freshest_beat(&self) -> LeaderBeat {
         self.freshest
     }
 
     /// The latest agreed time that this server may report to a candidate.
-    pub(super) fn heard(&self) -> ObservedTime {
+    pub(super) fn reportable_time(&self) -> ObservedTime {
         ObservedTime {
             stamp: self.heard.stamp.max(self.settled),
             ..self.heard
         }
     }
 
-    pub(super) const fn settled(&self) -> ClusterTime {
+    pub(super) const fn decided_time(&self) -> ClusterTime {
         self.settled
     }
 
-    /// Notes the stamp of a decided entry.
-    pub(super) fn settle(&mut self, stamp: ClusterTime) {
+    pub(super) fn on_entry_decided(&mut self, stamp: ClusterTime) {
         self.settled = self.settled.max(stamp);
     }
 
     /// Notes the stamp of an entry accepted under `ballot`. A server that accepts from a new leader
     /// also follows that leader's time. It forgets the time of the previous leader, which may have
     /// gone on alone for a while.
-    pub(super) fn accepted(&mut self, ballot: Ballot, stamp: ClusterTime) {
+    pub(super) fn on_entry_accepted(&mut self, ballot: Ballot, stamp: ClusterTime) {
         if ballot > self.heard.ballot {
             self.heard = ObservedTime { ballot, stamp };
-            self.hear(self.freshest);
+            self.update_time_from_beat(self.freshest);
         }
         self.heard.stamp = self.heard.stamp.max(stamp);
     }
@@ -95,7 +94,7 @@ impl ElectionState {
     /// Takes the time from the leader that this server accepts from, and from no other. Another
     /// leader's log may lack entries that a quorum with this server would find, and its time
     /// belongs to its log.
-    fn hear(&mut self, beat: LeaderBeat) {
+    fn update_time_from_beat(&mut self, beat: LeaderBeat) {
         if beat.ballot == self.heard.ballot {
             self.heard.stamp = self.heard.stamp.max(beat.stamp);
         }
@@ -103,12 +102,12 @@ impl ElectionState {
 
     /// Whether the leader is silent. There is no jitter here: a ready candidate would have to wait
     /// for the voter with the longest one (rule 27).
-    pub(super) fn suspects(&self, now: HostTime) -> bool {
+    pub(super) fn is_leader_suspected(&self, now: HostTime) -> bool {
         self.suspect || self.is_new || now.since(self.heard_at) >= ELECTION_TIMEOUT
     }
 
     /// Suspects the leader at once, because the connection to it broke.
-    pub(super) const fn suspect_now(&mut self) {
+    pub(super) const fn suspect_leader(&mut self) {
         self.suspect = true;
     }
 
@@ -120,7 +119,7 @@ impl ElectionState {
 
     /// Waits after a failed attempt, with jitter so that the candidates do not stand together
     /// again.
-    pub(super) fn rest(&mut self, now: HostTime, rng: &mut Rng) {
+    pub(super) fn back_off(&mut self, now: HostTime, rng: &mut Rng) {
         self.jitter = Duration::from_millis(rng.below(JITTER_MS_MAX + 1));
         self.patient_until = self.patient_until.max(now.plus(RANK_DELAY));
     }
@@ -128,8 +127,8 @@ impl ElectionState {
     /// Lets another server stand first, because this one's proposals or the promises to it did not
     /// get through. Its links or its disk are the likely reason, and since it ranks first it would
     /// win again (F10b).
-    pub(super) fn step_aside(&mut self, now: HostTime) {
-        self.patient_until = self.patient_until.max(now.plus(STEP_ASIDE));
+    pub(super) fn defer_to_other_candidates(&mut self, now: HostTime) {
+        self.patient_until = self.patient_until.max(now.plus(DEFER_CANDIDACY_FOR));
     }
 
     /// Begins an epoch, which has no leader yet. If the previous leader `goes_on`, this server
@@ -139,7 +138,7 @@ impl ElectionState {
     pub(super) fn begin_epoch(&mut self, epoch: Epoch, now: HostTime, goes_on: bool) {
         self.freshest = LeaderBeat::default();
         self.heard = ObservedTime {
-            ballot: Ballot::opening(epoch),
+            ballot: Ballot::epoch_floor(epoch),
             stamp: ClusterTime::ZERO,
         };
         self.heard_at = now;
@@ -149,7 +148,7 @@ impl ElectionState {
 
     /// Notes a beat if it is new, and returns whether it is. A repeated beat is no evidence:
     /// otherwise two followers would keep a dead leader alive by telling each other (F10a).
-    fn note(&mut self, beat: LeaderBeat, now: HostTime) -> bool {
+    fn record_beat(&mut self, beat: LeaderBeat, now: HostTime) -> bool {
         let is_news = (beat.ballot, beat.beat) > (self.freshest.ballot, self.freshest.beat);
         if is_news {
             self.freshest = beat;
@@ -162,33 +161,33 @@ impl ElectionState {
 }
 
 impl Replica {
-    pub(super) fn note_beat(&mut self, beat: LeaderBeat, out: &mut Vec<Effect>) {
-        self.election.hear(beat);
+    pub(super) fn on_beat(&mut self, beat: LeaderBeat, out: &mut Vec<Effect>) {
+        self.election.update_time_from_beat(beat);
         // A leader below this server's promise can no longer count on this server, so its beat is
         // no evidence.
         if beat.ballot < self.acceptor.promised() || beat.ballot.epoch != self.config.epoch() {
             return;
         }
-        self.acceptor.see(beat.ballot);
-        if beat.ballot.node == self.config.me() || !self.election.note(beat, self.now) {
+        self.acceptor.observe_ballot(beat.ballot);
+        if beat.ballot.node == self.config.me() || !self.election.record_beat(beat, self.now) {
             return;
         }
         match self.role {
-            Role::Following => self.tell_leader(out),
-            Role::Polling(_) | Role::Preparing(_) | Role::Leading(_) => self.follow(out),
+            Role::Following => self.report_leader_change(out),
+            Role::Polling(_) | Role::Preparing(_) | Role::Leading(_) => self.become_follower(out),
         }
     }
 
     /// Makes a new beat in each ping round, if a quorum answers this leader and its proposals are
     /// decided (rule 26).
-    pub(super) fn raise_beat(&mut self) {
+    pub(super) fn advance_beat(&mut self) {
         let now = self.now;
         if let Role::Leading(leading) = &mut self.role
             && leading.has_quorum(now)
         {
             let beat = leading.beat(now);
-            self.election.hear(beat);
-            let is_news = self.election.note(beat, now);
+            self.election.update_time_from_beat(beat);
+            let is_news = self.election.record_beat(beat, now);
             assert!(is_news, "a leader never repeats a beat");
         }
     }
@@ -197,34 +196,34 @@ impl Replica {
         match &self.role {
             Role::Leading(_) => {}
             Role::Following => {
-                if self.may_try() && self.now >= self.try_at() {
-                    self.poll(out);
+                if self.can_start_election() && self.now >= self.election_start_at() {
+                    self.start_pre_vote(out);
                 }
             }
             Role::Polling(polling) => {
-                if self.now >= polling.until() {
-                    self.follow(out);
+                if self.now >= polling.deadline() {
+                    self.become_follower(out);
                 } else if self.now >= polling.wake_at() {
-                    self.ask_votes(out);
+                    self.send_pre_votes(out);
                 }
             }
             Role::Preparing(preparing) => {
-                let is_in_vain = self.now.since(preparing.moved_at()) >= DISK_PATIENCE;
+                let is_in_vain = self.now.since(preparing.last_progress_at()) >= DISK_TIMEOUT;
                 if is_in_vain {
-                    self.election.step_aside(self.now);
+                    self.election.defer_to_other_candidates(self.now);
                 }
-                if is_in_vain || !preparing.goes_on(self.now) {
-                    self.follow(out);
+                if is_in_vain || !preparing.is_awaiting_promises(self.now) {
+                    self.become_follower(out);
                 }
             }
         }
-        self.tell_leader(out);
+        self.report_leader_change(out);
     }
 
     pub(super) fn election_wake_at(&self) -> HostTime {
         match &self.role {
             Role::Leading(_) => HostTime::MAX,
-            Role::Following if self.may_try() => self.try_at(),
+            Role::Following if self.can_start_election() => self.election_start_at(),
             Role::Polling(polling) => polling.wake_at(),
             Role::Following | Role::Preparing(_) => HostTime::MAX, // the next ping checks again
         }
@@ -232,32 +231,35 @@ impl Replica {
 
     /// Whether this server may start an election. Only a server that hears a quorum and could lead
     /// does, since others would disturb for nothing.
-    fn may_try(&self) -> bool {
-        let may_work = !self.stops && !self.is_full() && !self.disk.hangs(self.now);
-        may_work && self.may_stand() && self.hears_quorum()
+    fn can_start_election(&self) -> bool {
+        let may_work = !self.stops && !self.is_disk_full() && !self.disk.is_hanging(self.now);
+        may_work && self.can_campaign() && self.can_reach_quorum()
     }
 
     /// Whether a majority of the voters, including this server, answers.
-    pub(super) fn hears_quorum(&self) -> bool {
-        let me = usize::from(self.config.votes(self.config.me()));
-        let heard = self.voting_peers().filter(|(_, peer)| self.hears(peer));
+    pub(super) fn can_reach_quorum(&self) -> bool {
+        let me = usize::from(self.config.is_voter(self.config.me()));
+        let heard = self
+            .voting_peers()
+            .filter(|(_, peer)| self.is_reachable(peer));
         heard.count() + me >= self.config.quorum()
     }
 
     /// The peers that vote, with what is known of them.
     pub(super) fn voting_peers(&self) -> impl Iterator<Item = (NodeId, &Peer)> {
         let peers = self.peers.iter().map(|(node, peer)| (*node, peer));
-        peers.filter(|(node, _)| self.config.votes(*node))
+        peers.filter(|(node, _)| self.config.is_voter(*node))
     }
 
-    pub(super) fn hears(&self, peer: &Peer) -> bool {
-        peer.heard_at.is_some_and(|at| self.now.since(at) < SILENCE)
+    pub(super) fn is_reachable(&self, peer: &Peer) -> bool {
+        peer.heard_at
+            .is_some_and(|at| self.now.since(at) < PEER_TIMEOUT)
     }
 
-    fn try_at(&self) -> HostTime {
+    fn election_start_at(&self) -> HostTime {
         let is_first_start = self.election.is_new
-            && self.voting_peers().all(|(_, peer)| self.hears(peer))
-            && self.rank() == 0;
+            && self.voting_peers().all(|(_, peer)| self.is_reachable(peer))
+            && self.candidate_rank() == 0;
         if self.config.quorum() == 1 {
             return self.now;
         }
@@ -269,17 +271,23 @@ impl Replica {
         } else {
             self.election.heard_at.plus(ELECTION_TIMEOUT)
         };
-        let wait = RANK_DELAY * self.rank() + self.election.jitter;
+        let wait = RANK_DELAY * self.candidate_rank() + self.election.jitter;
         silent_at.max(self.election.patient_until).plus(wait)
     }
 
     /// The number of reachable servers that should stand before this one (rule 27). Only servers
     /// that hear a majority count. They are ordered by: fit and not draining, fit, longest log,
     /// preferred location, lowest number.
-    fn rank(&self) -> u32 {
+    fn candidate_rank(&self) -> u32 {
         let rank = |fit, decided, node| {
-            let stays = fit && !self.config.drains(node);
-            (stays, fit, decided, self.prefers(node), Reverse(node))
+            let stays = fit && !self.config.is_draining(node);
+            (
+                stays,
+                fit,
+                decided,
+                self.is_preferred_leader(node),
+                Reverse(node),
+            )
         };
         // At the first start no server has had the time to hear a majority.
         let is_new = self.election.is_new;
@@ -289,29 +297,30 @@ impl Replica {
         let better = |(node, peer): &(NodeId, &Peer)| {
             let fit = is_new || peer.fitness.is_fit();
             let can_try = is_new || peer.fitness.hears_quorum;
-            let can_try = can_try && self.config.may_lead(*node);
-            let is_there = *node != gone && self.hears(peer) && can_try;
+            let can_try = can_try && self.config.can_lead(*node);
+            let is_there = *node != gone && self.is_reachable(peer) && can_try;
             is_there && rank(fit, peer.decided, *node) > me
         };
         let better = self.voting_peers().filter(better);
         u32::try_from(better.count()).unwrap_or(u32::MAX)
     }
 
-    fn poll(&mut self, out: &mut Vec<Effect>) {
-        let until = self.now.plus(TRY);
+    fn start_pre_vote(&mut self, out: &mut Vec<Effect>) {
+        let until = self.now.plus(CANDIDATE_TIMEOUT);
         self.role = Role::Polling(PreVoteRound::new(self.next_ballot(), until));
-        self.ask_votes(out);
+        self.send_pre_votes(out);
     }
 
     /// Whether promises to this candidate may still come. They may while its own disk writes one,
     /// while parts of others arrive, and while a majority answers that promised nothing higher,
     /// since then it waits for their disks (rule 48).
-    pub(super) fn may_be_promised(&self, preparing: &Preparing) -> bool {
-        let is_open =
-            |(_, peer): &(NodeId, &Peer)| self.hears(peer) && peer.promised <= preparing.ballot();
+    pub(super) fn can_expect_promises(&self, preparing: &Preparing) -> bool {
+        let is_open = |(_, peer): &(NodeId, &Peer)| {
+            self.is_reachable(peer) && peer.promised <= preparing.ballot()
+        };
         let others = self.voting_peers().filter(is_open).count();
-        self.acceptor.is_writing()
-            || preparing.gets_parts(self.now)
+        self.acceptor.is_writing_superblock()
+            || preparing.is_receiving_parts(self.now)
             || others + 1 >= self.config.quorum()
     }
 }

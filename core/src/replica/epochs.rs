@@ -20,7 +20,7 @@
 
 use super::fitness::DiskSpace;
 use super::leader::LeaderState;
-use super::quorum::reached;
+use super::quorum::quorum_value;
 use super::{Effect, Replica, Role};
 use crate::base::ids::{Ballot, RecordNo, Slot};
 use crate::base::limits::{CHECK_QUORUM, OPEN_SLOTS_MAX};
@@ -32,11 +32,11 @@ use core::time::Duration;
 
 /// How long a leader waits, without taking proposals, until the voters of the next epoch have
 /// everything. Then it gives up, so that one slow disk does not stop the service.
-const PATIENCE: Duration = Duration::from_millis(500);
+const EPOCH_END_TIMEOUT: Duration = Duration::from_millis(500);
 /// How long a leader serves after it failed to end its epoch, before it tries again. The time
 /// doubles with each failure.
-const REST: Duration = Duration::from_secs(2);
-const REST_MAX: Duration = Duration::from_secs(60);
+const EPOCH_END_BACKOFF: Duration = Duration::from_secs(2);
+const EPOCH_END_BACKOFF_MAX: Duration = Duration::from_secs(60);
 
 /// This server's progress from one epoch to the next.
 #[derive(Clone, Debug, Default)]
@@ -79,17 +79,17 @@ pub(super) enum EpochEndPhase {
 
 impl EpochEndPhase {
     /// Whether the leader holds proposals back because its epoch ends.
-    pub(super) const fn holds(self) -> bool {
+    pub(super) const fn is_holding_proposals(self) -> bool {
         matches!(self, Self::Waits(_) | Self::Signed)
     }
 }
 
 impl LeaderState {
     /// Postpones the end of the epoch, because the next voters were not ready in time.
-    fn rest_from_ending(&mut self, now: HostTime) {
-        let rest = self.ending_rest.max(REST);
+    fn postpone_epoch_end(&mut self, now: HostTime) {
+        let rest = self.ending_rest.max(EPOCH_END_BACKOFF);
         self.ending = EpochEndPhase::NotBefore(now.plus(rest));
-        self.ending_rest = (rest * 2).min(REST_MAX);
+        self.ending_rest = (rest * 2).min(EPOCH_END_BACKOFF_MAX);
     }
 }
 
@@ -121,7 +121,7 @@ impl Replica {
         // Acknowledgements only cover slots above this leader's base. How far a voter has come
         // below the base, it reports in its pongs. The leader too may have learned such slots only
         // a moment ago.
-        let (peers, base) = (&self.peers, leading.base());
+        let (peers, base) = (&self.peers, leading.base_slot());
         let has_base = |node| {
             let peer = || peers.get(&node).map_or(Slot::new(0), |peer| peer.decided);
             let decided = if node == me { own } else { peer() };
@@ -132,20 +132,20 @@ impl Replica {
         let is_heard = |leading: &LeaderState, node| {
             let heard_at = peers.get(&node).and_then(|peer| peer.heard_at);
             // An acknowledgement in this leadership shows that the server answered since it began.
-            let has_said = leading.acked(node, me) > Slot::new(0);
+            let has_said = leading.acked_slot(node, me) > Slot::new(0);
             let heard_at = heard_at.max(has_said.then_some(leading.since));
             node == me || heard_at.is_some_and(|at| now.since(at) <= CHECK_QUORUM)
         };
         // A newcomer that never acknowledged anything has nothing, however short the log is.
         let ready = |node| {
-            let has_come = leading.acked(node, me) > Slot::new(0) && has_base(node);
+            let has_come = leading.acked_slot(node, me) > Slot::new(0) && has_base(node);
             has_come
                 && is_heard(leading, node)
                 && leading.lag(node).is_some_and(|lag| lag <= lag_max)
         };
         let Some(next) = shared.next_membership(last.next(), ready) else {
             if matches!(leading.ending, EpochEndPhase::Waits(_)) {
-                leading.rest_from_ending(now);
+                leading.postpone_epoch_end(now);
             }
             return;
         };
@@ -153,40 +153,40 @@ impl Replica {
             EpochEndPhase::Signed => return,
             EpochEndPhase::NotBefore(at) if now < at => return,
             EpochEndPhase::NotBefore(_) => {
-                leading.ending = EpochEndPhase::Waits(now.plus(PATIENCE))
+                leading.ending = EpochEndPhase::Waits(now.plus(EPOCH_END_TIMEOUT))
             }
-            EpochEndPhase::Waits(until) if now >= until => return leading.rest_from_ending(now),
+            EpochEndPhase::Waits(until) if now >= until => return leading.postpone_epoch_end(now),
             EpochEndPhase::Waits(_) => {}
         }
         let has = |node| {
             if has_base(node) && is_heard(leading, node) {
-                leading.acked(node, me)
+                leading.acked_slot(node, me)
             } else {
                 Slot::new(0)
             }
         };
         let mut acked: Vec<Slot> = next.seats().iter().map(|seat| has(seat.node)).collect();
-        let everybody_has_all = reached(&mut acked, next.quorum()) == last
-            && leading.commit() == last
+        let everybody_has_all = quorum_value(&mut acked, next.quorum()) == last
+            && leading.commit_slot() == last
             && applied == last;
         if everybody_has_all {
-            self.sign(&next, out);
+            self.propose_stop_sign(&next, out);
         }
     }
 
     /// Whether this leader holds proposals back because its epoch is about to end.
-    pub fn is_ending(&self) -> bool {
+    pub fn is_ending_epoch(&self) -> bool {
         let leading = self.role.leading();
-        leading.is_some_and(|leading| leading.ending.holds())
+        leading.is_some_and(|leading| leading.ending.is_holding_proposals())
     }
 
-    fn sign(&mut self, next: &Membership, out: &mut Vec<Effect>) {
+    fn propose_stop_sign(&mut self, next: &Membership, out: &mut Vec<Effect>) {
         let now = self.now;
         let Role::Leading(leading) = &mut self.role else {
             return;
         };
         leading.ending = EpochEndPhase::Signed;
-        let stamp = leading.stamp(now);
+        let stamp = leading.agreed_time(now);
         let entry = Entry::new(EntryKind::Stop, stamp, &[next.encode()]);
         let slot = self.propose_entry(entry, out);
         assert!(
@@ -209,38 +209,37 @@ impl Replica {
             next.base() <= self.log.decided(),
             "an epoch ends when its stop-sign is decided"
         );
-        self.log.void();
+        self.log.drop_undecided();
         let led_before = ended.as_ref().is_some_and(|turn| turn.led);
         self.epoch_change.ended = Some(EndedEpoch {
             next,
             records: self.records,
-            led: self.leads() || led_before,
+            led: self.is_leader() || led_before,
         });
     }
 
-    /// Ends the epoch if its stop-sign is decided.
-    pub(super) fn look_for_stop(&mut self) {
-        let Some(stop) = self.log.take_stop() else {
+    pub(super) fn end_epoch_if_stopped(&mut self) {
+        let Some(stop) = self.log.take_stop_sign() else {
             return;
         };
         // The sign may be applied later, but the time of the next epoch goes on from its stamp.
-        self.election.settle(stop.stamp());
+        self.election.on_entry_decided(stop.stamp());
         if let Some(next) = stop.next_membership() {
             self.end_epoch(next);
         }
     }
 
     /// Begins the next epoch once everything of the previous one is durable here.
-    pub(super) fn turn_epoch(&mut self, out: &mut Vec<Effect>) {
+    pub(super) fn begin_epoch_if_durable(&mut self, out: &mut Vec<Effect>) {
         let Some(turn) = &self.epoch_change.ended else {
             return;
         };
         let is_durable = turn.records <= self.durable;
         match self.role {
             Role::Following => {}
-            Role::Polling(_) | Role::Preparing(_) | Role::Leading(_) => self.follow(out),
+            Role::Polling(_) | Role::Preparing(_) | Role::Leading(_) => self.become_follower(out),
         }
-        if !is_durable || self.acceptor.is_writing() {
+        if !is_durable || self.acceptor.is_writing_superblock() {
             return;
         }
         if let Some(EndedEpoch { next, led, .. }) = self.epoch_change.ended.take() {
@@ -250,25 +249,25 @@ impl Replica {
     }
 
     /// Enters the new epoch, after the superblock with it is durable.
-    pub(super) fn epoch_begun(&mut self, out: &mut Vec<Effect>) {
+    pub(super) fn on_epoch_durable(&mut self, out: &mut Vec<Effect>) {
         let Some((next, leads_on)) = self.epoch_change.begins.take() else {
             return;
         };
-        let leader = self.election.freshest().ballot.node;
-        self.config.go_by(next);
-        self.acceptor.go_to(self.config.epoch());
-        self.meet_peers();
+        let leader = self.election.freshest_beat().ballot.node;
+        self.config.set_membership(next);
+        self.acceptor.set_epoch(self.config.epoch());
+        self.update_peers();
         for peer in self.peers.values_mut() {
             peer.confirmed = 0;
             peer.promised = Ballot::ZERO;
         }
         // The previous leader goes on if it may lead. Otherwise there is no leader to wait for.
-        let goes_on = self.config.may_lead(leader);
+        let goes_on = self.config.can_lead(leader);
         let epoch = self.config.epoch();
         self.election.begin_epoch(epoch, self.now, goes_on);
-        self.tell_leader(out);
-        if leads_on && self.may_stand() && !self.is_between_epochs() {
-            self.stand(out);
+        self.report_leader_change(out);
+        if leads_on && self.can_campaign() && !self.is_between_epochs() {
+            self.become_candidate(out);
         }
     }
 }

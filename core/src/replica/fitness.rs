@@ -11,10 +11,10 @@ use core::time::Duration;
 use serde::{Deserialize, Serialize};
 
 /// A disk hangs if a record is not durable after this time.
-const HANGS: Duration = Duration::from_millis(250);
+const WRITE_HANG_AFTER: Duration = Duration::from_millis(250);
 /// A disk also hangs if a read of the log has not ended after this time. It is longer, since a read
 /// is large, and usually only a follower waits for it.
-const READ_HANGS: Duration = Duration::from_secs(2);
+const READ_HANG_AFTER: Duration = Duration::from_secs(2);
 /// A disk is slow compared with another one if it takes this many times as long, and [`SLOW_BY`]
 /// more. So two servers cannot pass the lead back and forth: each would have to be this much slower
 /// than the other.
@@ -60,17 +60,17 @@ impl Fitness {
         self.hears_quorum && self.space == DiskSpace::Enough && !self.stops
     }
 
-    pub(super) fn is_slow_beside(self, other: Self) -> bool {
-        let (mine, theirs) = (self.disk(), other.disk());
+    pub(super) fn is_much_slower_than(self, other: Self) -> bool {
+        let (mine, theirs) = (self.disk_latency(), other.disk_latency());
         mine > theirs * SLOW_TIMES && mine > theirs + SLOW_BY
     }
 
     /// Whether its disk hangs, or did so with its last record.
     pub(super) fn is_very_slow(self) -> bool {
-        self.disk() >= HANGS
+        self.disk_latency() >= WRITE_HANG_AFTER
     }
 
-    fn disk(self) -> Duration {
+    fn disk_latency(self) -> Duration {
         Duration::from_micros(self.disk_us.into())
     }
 }
@@ -88,15 +88,15 @@ pub(super) struct DiskLatency {
 }
 
 impl DiskLatency {
-    pub(super) fn appended(&mut self, record: RecordNo, now: HostTime) {
+    pub(super) fn on_appended(&mut self, record: RecordNo, now: HostTime) {
         self.probe.get_or_insert((record, now));
     }
 
-    pub(super) fn durable(&mut self, through: RecordNo, now: HostTime) {
+    pub(super) fn on_durable(&mut self, through: RecordNo, now: HostTime) {
         if let Some((_, at)) = self.probe.take_if(|(record, _)| *record <= through) {
             let taken = now.since(at);
             self.mean = self.mean * (MEAN_OVER - 1) / MEAN_OVER + taken / MEAN_OVER;
-            self.last_hang = if taken >= HANGS {
+            self.last_hang = if taken >= WRITE_HANG_AFTER {
                 taken
             } else {
                 Duration::ZERO
@@ -105,43 +105,43 @@ impl DiskLatency {
     }
 
     /// Whether a record has waited for the disk so long that the disk may never answer.
-    pub(super) fn hangs(&self, now: HostTime) -> bool {
-        self.waits(now) >= HANGS
+    pub(super) fn is_hanging(&self, now: HostTime) -> bool {
+        self.current_wait(now) >= WRITE_HANG_AFTER
     }
 
-    fn waits(&self, now: HostTime) -> Duration {
+    fn current_wait(&self, now: HostTime) -> Duration {
         self.probe.map_or(Duration::ZERO, |(_, at)| now.since(at))
     }
 
-    fn takes(&self, now: HostTime) -> Duration {
-        if self.hangs(now) {
-            self.mean.max(self.waits(now))
+    fn mean_latency(&self, now: HostTime) -> Duration {
+        if self.is_hanging(now) {
+            self.mean.max(self.current_wait(now))
         } else {
             self.mean
         }
     }
 
-    fn write_time(&self, now: HostTime) -> Duration {
-        self.takes(now).max(self.last_hang)
+    fn write_latency(&self, now: HostTime) -> Duration {
+        self.mean_latency(now).max(self.last_hang)
     }
 
     /// Whether a write hangs, or the last one did.
-    pub(super) fn writes_very_slowly(&self, now: HostTime) -> bool {
-        self.write_time(now) >= HANGS
+    pub(super) fn has_write_hang(&self, now: HostTime) -> bool {
+        self.write_latency(now) >= WRITE_HANG_AFTER
     }
 
     /// For how long a read has been in progress if it hangs, and otherwise zero.
-    fn read_hang(&self, now: HostTime) -> Duration {
+    fn read_hang_time(&self, now: HostTime) -> Duration {
         let waits = self.reads_since.map(|at| now.since(at));
         waits
-            .filter(|waits| *waits >= READ_HANGS)
+            .filter(|waits| *waits >= READ_HANG_AFTER)
             .unwrap_or_default()
     }
 }
 
 impl Replica {
     /// Takes the host's report on the free space of its disk.
-    pub fn on_space(&mut self, space: DiskSpace) {
+    pub fn on_disk_space(&mut self, space: DiskSpace) {
         self.space = space;
         if space != DiskSpace::Enough {
             self.unpin_snapshots();
@@ -160,21 +160,21 @@ impl Replica {
     }
 
     /// The free space on this server's disk, as its host reported it last.
-    pub const fn space(&self) -> DiskSpace {
+    pub const fn disk_space(&self) -> DiskSpace {
         self.space
     }
 
     /// Whether this server's disk takes no more records. Records that are appended anyway wait.
-    pub(super) fn is_full(&self) -> bool {
+    pub(super) fn is_disk_full(&self) -> bool {
         self.space == DiskSpace::Full
     }
 
     /// This server's own fitness, for its pongs.
     pub(super) fn fitness(&self) -> Fitness {
         let (disk, now) = (&self.disk, self.now);
-        let takes = disk.write_time(now).max(disk.read_hang(now));
+        let takes = disk.write_latency(now).max(disk.read_hang_time(now));
         Fitness {
-            hears_quorum: self.hears_quorum(),
+            hears_quorum: self.can_reach_quorum(),
             space: self.space,
             stops: self.stops,
             disk_us: u32::try_from(takes.as_micros()).unwrap_or(u32::MAX),
@@ -187,9 +187,9 @@ impl Replica {
     pub(super) fn depends_on_slow_disk(&self) -> bool {
         let mine = self.fitness();
         let is_fast =
-            |(_, peer): &(NodeId, &Peer)| self.hears(peer) && !peer.fitness.is_very_slow();
+            |(_, peer): &(NodeId, &Peer)| self.is_reachable(peer) && !peer.fitness.is_very_slow();
         let fast = self.voting_peers().filter(is_fast).count() + usize::from(!mine.is_very_slow());
-        let is_faster = |(_, peer): (NodeId, &Peer)| mine.is_slow_beside(peer.fitness);
+        let is_faster = |(_, peer): (NodeId, &Peer)| mine.is_much_slower_than(peer.fitness);
         let is_to_blame = mine.is_very_slow() && self.fit_peers().any(is_faster);
         fast < self.config.quorum() && !is_to_blame
     }
@@ -199,8 +199,8 @@ impl Replica {
         self.peers
             .iter()
             .map(|(node, peer)| (*node, peer))
-            .filter(|(node, _)| self.config.may_lead(*node))
-            .filter(|(_, peer)| self.hears(peer) && peer.fitness.is_fit())
+            .filter(|(node, _)| self.config.can_lead(*node))
+            .filter(|(_, peer)| self.is_reachable(peer) && peer.fitness.is_fit())
     }
 }
 

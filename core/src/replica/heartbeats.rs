@@ -3,7 +3,7 @@
 
 use super::fitness::Fitness;
 use super::message::{LeaderBeat, Message};
-use super::quorum::reached;
+use super::quorum::quorum_value;
 use super::{Effect, Replica, Role};
 use crate::base::ids::{Ballot, Boot, NodeId, Slot};
 use crate::base::limits::PING_INTERVAL;
@@ -12,7 +12,7 @@ use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
 /// How many rounds are remembered with their sending time. Answers to older ones confirm nothing.
-const REMEMBERED: usize = 64;
+const ROUNDS_REMEMBERED: usize = 64;
 
 /// The answer to a ping.
 #[derive(Clone, Copy, Debug)]
@@ -43,7 +43,7 @@ impl PingRounds {
         }
     }
 
-    pub(super) fn due(&self, now: HostTime) -> bool {
+    pub(super) fn is_due(&self, now: HostTime) -> bool {
         now >= self.next_at
     }
 
@@ -59,7 +59,7 @@ impl PingRounds {
     fn start(&mut self, now: HostTime) {
         self.round += 1;
         self.sent.push_back((self.round, now));
-        if self.sent.len() > REMEMBERED {
+        if self.sent.len() > ROUNDS_REMEMBERED {
             self.sent.pop_front();
         }
         self.next_at = now.plus(PING_INTERVAL);
@@ -75,23 +75,23 @@ impl PingRounds {
 }
 
 impl Replica {
-    pub(super) fn start_round(&mut self, out: &mut Vec<Effect>) {
+    pub(super) fn start_ping_round(&mut self, out: &mut Vec<Effect>) {
         self.rounds.start(self.now);
-        self.raise_beat();
+        self.advance_beat();
         for peer in self.config.peers() {
-            self.ping(peer, out);
+            self.send_ping(peer, out);
         }
-        self.ask_promises(out);
-        self.tell_outranked(out);
+        self.send_prepares(out);
+        self.report_higher_promise(out);
         self.confirm_rounds(out);
     }
 
-    pub(super) fn ping(&self, to: NodeId, out: &mut Vec<Effect>) {
+    pub(super) fn send_ping(&self, to: NodeId, out: &mut Vec<Effect>) {
         let message = Message::Ping {
             round: self.rounds.round(),
-            beat: self.election.freshest(),
-            decided: self.commit(),
-            mark: self.config.shared().mark(),
+            beat: self.election.freshest_beat(),
+            decided: self.commit_slot(),
+            mark: self.config.shared().version(),
             digest: self.digest,
         };
         out.push(Effect::send(to, message));
@@ -105,12 +105,12 @@ impl Replica {
         decided: Slot,
         out: &mut Vec<Effect>,
     ) {
-        self.note_beat(beat, out);
-        self.catchup.learn(from, decided);
+        self.on_beat(beat, out);
+        self.catchup.on_peer_decided(from, decided);
         let message = Message::Pong {
             round,
             promised: self.acceptor.promised(),
-            beat: self.election.freshest(),
+            beat: self.election.freshest_beat(),
             decided: self
                 .durable_slot
                 .upto(self.log.decided(), self.records, self.durable),
@@ -124,12 +124,15 @@ impl Replica {
         if pong.round > self.rounds.round() {
             return; // answers no ping of this start
         }
-        self.note_beat(pong.beat, out);
-        self.acceptor.see(pong.promised);
-        self.catchup.learn(from, pong.decided);
+        self.on_beat(pong.beat, out);
+        self.acceptor.observe_ballot(pong.promised);
+        self.catchup.on_peer_decided(from, pong.decided);
         let now = self.now;
 
-        let was_silent = self.peers.get(&from).is_some_and(|peer| !self.hears(peer));
+        let was_silent = self
+            .peers
+            .get(&from)
+            .is_some_and(|peer| !self.is_reachable(peer));
         if was_silent && self.leader() == Some(from) {
             // What was sent to the leader meanwhile is lost, and the pause between retries has
             // grown. This makes the node retry at once.
@@ -151,16 +154,20 @@ impl Replica {
         let Role::Leading(leading) = &mut self.role else {
             return;
         };
-        leading.hear_promise(pong.promised, now);
+        leading.on_promise_reported(pong.promised, now);
         let (ballot, first_round) = (leading.ballot(), leading.first_round());
         // A voter that promised a higher ballot, durably or not, no longer confirms this leader.
         if pong.promised <= ballot && pong.round >= first_round && pong.round > peer.confirmed {
             peer.confirmed = pong.round;
             if let Some(asked) = self.rounds.sent_at(pong.round) {
                 let round = (pong.round, asked);
-                leading.clocks.hear(from, pong.clock_ns, round, now);
-                if self.config.votes(from) {
-                    leading.clock.hear(from, pong.clock_ns, asked, now);
+                leading
+                    .clocks
+                    .on_peer_clock(from, pong.clock_ns, round, now);
+                if self.config.is_voter(from) {
+                    leading
+                        .clock
+                        .on_voter_clock(from, pong.clock_ns, asked, now);
                 }
             }
             self.confirm_rounds(out);
@@ -175,17 +182,17 @@ impl Replica {
             return;
         };
         let peers = self.peers.iter();
-        let voters = peers.filter(|(node, _)| self.config.votes(**node));
+        let voters = peers.filter(|(node, _)| self.config.is_voter(**node));
         let mut answered: Vec<u64> = voters.map(|(_, peer)| peer.confirmed).collect();
         answered.push(self.rounds.round());
-        let confirmed = reached(&mut answered, self.config.quorum());
+        let confirmed = quorum_value(&mut answered, self.config.quorum());
         if confirmed < leading.first_round() || confirmed <= leading.confirmed_round() {
             return;
         }
         if let Some(sent) = self.rounds.sent_at(confirmed) {
-            leading.confirm(confirmed, sent, self.now);
-            self.release_reads(confirmed, out);
-            self.tell_leader(out);
+            leading.confirm_round(confirmed, sent, self.now);
+            self.answer_confirmed_reads(confirmed, out);
+            self.report_leader_change(out);
         }
     }
 }

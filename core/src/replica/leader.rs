@@ -14,11 +14,11 @@ use super::epochs::EpochEndPhase;
 use super::fitness::DiskSpace;
 use super::log::MemoryLog;
 use super::message::LeaderBeat;
-use super::quorum::{PromiseQuorum, reached};
+use super::quorum::{PromiseQuorum, quorum_value};
 use super::{Effect, Replica, ReplicaBounds, Role};
 use crate::base::ids::{Ballot, NodeId, RecordNo, Slot, TraceId};
 use crate::base::limits::{
-    CHECK_QUORUM, COMMIT_STALL, DISK_PATIENCE, ELECTION_TIMEOUT, GROUP_ENTRIES_MAX,
+    CHECK_QUORUM, COMMIT_STALL, DISK_TIMEOUT, ELECTION_TIMEOUT, GROUP_ENTRIES_MAX,
 };
 use crate::base::time::{ClusterTime, HostTime};
 use crate::config::Config;
@@ -33,7 +33,7 @@ use higher_ballot::HigherPromise;
 pub(super) use proposal_queue::LaneAndCost;
 use proposal_queue::ProposalQueue;
 use replication::FollowerProgress;
-use transfer::{LeaderTransfer, SETTLE};
+use transfer::{LeaderTransfer, TRANSFER_COOLDOWN};
 
 /// A proposed slot that is not decided.
 #[derive(Clone, Debug)]
@@ -100,7 +100,7 @@ pub(super) struct LeaderState {
 
 impl LeaderState {
     /// The number of commands that wait for a slot.
-    pub(super) const fn waiting(&self) -> usize {
+    pub(super) const fn queued_count(&self) -> usize {
         self.queue.len()
     }
 
@@ -112,7 +112,7 @@ impl LeaderState {
         round: u64,
     ) -> Self {
         let base = evidence.base();
-        let progress = |peer| (peer, FollowerProgress::from(base.next()));
+        let progress = |peer| (peer, FollowerProgress::starting_at(base.next()));
         Self {
             ballot: evidence.ballot(),
             base,
@@ -135,7 +135,7 @@ impl LeaderState {
             ending: EpochEndPhase::NotBefore(since),
             ending_rest: Duration::ZERO,
             hand_over: None,
-            hand_over_after: since.plus(SETTLE),
+            hand_over_after: since.plus(TRANSFER_COOLDOWN),
             outranked: None,
             stall_after: COMMIT_STALL,
             beats: 0,
@@ -148,11 +148,11 @@ impl LeaderState {
         self.ballot
     }
 
-    pub(super) const fn base(&self) -> Slot {
+    pub(super) const fn base_slot(&self) -> Slot {
         self.base
     }
 
-    pub(super) const fn commit(&self) -> Slot {
+    pub(super) const fn commit_slot(&self) -> Slot {
         self.commit
     }
 
@@ -170,7 +170,7 @@ impl LeaderState {
         self.commit >= self.start
     }
 
-    pub(super) fn stamp(&mut self, now: HostTime) -> ClusterTime {
+    pub(super) fn agreed_time(&mut self, now: HostTime) -> ClusterTime {
         self.clock.read(now)
     }
 
@@ -183,16 +183,16 @@ impl LeaderState {
         }
     }
 
-    pub(super) fn confirm(&mut self, round: u64, sent: HostTime, now: HostTime) {
+    pub(super) fn confirm_round(&mut self, round: u64, sent: HostTime, now: HostTime) {
         assert!(
             round > self.confirmed_round,
             "rounds are confirmed in order"
         );
         self.confirmed_round = round;
-        self.clock.confirm(sent, now);
+        self.clock.on_round_confirmed(sent, now);
     }
 
-    pub(super) fn own_durable(&mut self, through: RecordNo) {
+    pub(super) fn on_local_durable(&mut self, through: RecordNo) {
         while let Some(own) = self.own.pop_front_if(|own| own.record <= through) {
             self.own_acked = self.own_acked.max(own.slot);
         }
@@ -200,13 +200,13 @@ impl LeaderState {
 
     /// When a quorum last answered, as far as this leader knows. The promises that elected it count
     /// as such an answer, however long they took.
-    fn answered_at(&self) -> HostTime {
-        self.clock.confirmed().max(self.since)
+    fn quorum_answered_at(&self) -> HostTime {
+        self.clock.confirmed_at().max(self.since)
     }
 
     /// Whether a quorum answered lately and proposals are decided (rule 26).
     pub(super) fn has_quorum(&self, now: HostTime) -> bool {
-        now.since(self.answered_at()) <= ELECTION_TIMEOUT * 2 && !self.is_stalled(now)
+        now.since(self.quorum_answered_at()) <= ELECTION_TIMEOUT * 2 && !self.is_stalled(now)
     }
 
     /// Whether proposals are no longer decided, or the leader's own disk hangs. In the second case
@@ -219,25 +219,25 @@ impl LeaderState {
             .any(|at| now.since(at) > self.stall_after)
     }
 
-    fn is_lost(&self, now: HostTime, log: &MemoryLog) -> bool {
+    fn must_step_down(&self, now: HostTime, log: &MemoryLog) -> bool {
         let has_hole = log.decided() < self.base;
-        now.since(self.answered_at()) > CHECK_QUORUM
+        now.since(self.quorum_answered_at()) > CHECK_QUORUM
             || self.is_stalled(now)
             || has_hole && now.since(self.since) > COMMIT_STALL
     }
 
     /// Whether another slot may be proposed. Nothing is proposed beyond the window, without a
     /// majority, during a leader transfer, or while the epoch ends.
-    fn may_propose(&self, now: HostTime, bounds: &ReplicaBounds) -> bool {
+    fn can_propose(&self, now: HostTime, bounds: &ReplicaBounds) -> bool {
         !self.is_held
             && self.hand_over.is_none()
-            && !self.ending.holds()
+            && !self.ending.is_holding_proposals()
             && self.has_quorum(now)
             && self.proposed.len() < bounds.open_slots
             && self.proposed_bytes < bounds.open_bytes
     }
 
-    fn proposed(&mut self, slot: Slot, record: RecordNo, bytes: usize, at: HostTime) {
+    fn on_proposed(&mut self, slot: Slot, record: RecordNo, bytes: usize, at: HostTime) {
         assert!(slot == self.next, "slots are proposed in a row");
         self.next = slot.next();
         self.proposed.push_back(ProposedSlot {
@@ -253,7 +253,7 @@ impl LeaderState {
 
     /// The slot up to which `node` has acknowledged the log of this ballot. Zero for a server that
     /// lost data.
-    pub(super) fn acked(&self, node: NodeId, me: NodeId) -> Slot {
+    pub(super) fn acked_slot(&self, node: NodeId, me: NodeId) -> Slot {
         if node == me {
             return self.own_acked;
         }
@@ -268,10 +268,10 @@ impl LeaderState {
     }
 
     /// Adds new members to those that get the log, and removes those that are gone.
-    pub(super) fn meet_peers(&mut self, all: &[NodeId]) {
+    pub(super) fn update_peers(&mut self, all: &[NodeId]) {
         self.progress.retain(|node, _| all.contains(node));
         for node in all {
-            let fresh = || FollowerProgress::from(self.next);
+            let fresh = || FollowerProgress::starting_at(self.next);
             self.progress.entry(*node).or_insert_with(fresh);
         }
     }
@@ -279,16 +279,18 @@ impl LeaderState {
     /// The slot up to which a quorum has made the log durable under this ballot. Only
     /// acknowledgements of this ballot count, because an older entry that a quorum holds may still
     /// be replaced (Ongaro 2014, figure 3.7).
-    fn reached(&self, config: &Config) -> Slot {
-        let acked = config.voters().map(|voter| self.acked(voter, config.me()));
+    fn quorum_acked_slot(&self, config: &Config) -> Slot {
+        let acked = config
+            .voters()
+            .map(|voter| self.acked_slot(voter, config.me()));
         let mut acked: Vec<Slot> = acked.collect();
         acked.push(self.own_acked);
-        reached(&mut acked, config.quorum())
+        quorum_value(&mut acked, config.quorum())
     }
 
     /// Commits up to `commit`. The stall timer of the next open slot starts again: a long log that
     /// a new leader proposes again takes its time on slow links, but it makes progress.
-    fn committed(&mut self, commit: Slot, now: HostTime, out: &mut Vec<Effect>) {
+    fn commit_upto(&mut self, commit: Slot, now: HostTime, out: &mut Vec<Effect>) {
         assert!(commit >= self.commit, "a commit is for ever");
         assert!(commit < self.next, "only what was proposed commits");
         self.commit = commit;
@@ -317,7 +319,7 @@ impl LeaderState {
         let foreign = |(slot, open): (Slot, &super::log::OpenSlot)| {
             slot > self.base && open.ballot.is_some_and(|ballot| ballot != self.ballot)
         };
-        if log.opens().any(foreign) {
+        if log.open_slots().any(foreign) {
             return Err("a leader holds another ballot's value above its base");
         }
         Ok(())
@@ -327,34 +329,34 @@ impl LeaderState {
 impl Replica {
     /// The slot up to which this server knows that everything is decided. A leader may know it
     /// before it has the values.
-    pub(super) fn commit(&self) -> Slot {
-        let commit = self.role.leading().map(LeaderState::commit);
+    pub(super) fn commit_slot(&self) -> Slot {
+        let commit = self.role.leading().map(LeaderState::commit_slot);
         commit.unwrap_or_default().max(self.log.decided())
     }
 
     /// Whether this server leads and made the entry of `slot`. Of all servers that apply an entry
     /// at most one says so, which lets it report the entry once. None does if the leader changes
     /// first.
-    pub fn has_made(&self, slot: Slot) -> bool {
+    pub fn is_proposer_of(&self, slot: Slot) -> bool {
         let leading = self.role.leading();
         leading.is_some_and(|leading| slot > leading.start)
     }
 
     /// Agreed time at `now`, if this server leads.
-    pub fn stamp(&mut self, now: HostTime) -> Option<ClusterTime> {
+    pub fn leader_time(&mut self, now: HostTime) -> Option<ClusterTime> {
         match &mut self.role {
-            Role::Leading(leading) => Some(leading.stamp(now)),
+            Role::Leading(leading) => Some(leading.agreed_time(now)),
             Role::Following | Role::Polling(_) | Role::Preparing(_) => None,
         }
     }
 
     /// The agreed time that was last read, and when it was read, if this server leads.
-    pub fn stamp_read(&self) -> Option<(ClusterTime, HostTime)> {
+    pub fn last_leader_time(&self) -> Option<(ClusterTime, HostTime)> {
         self.role.leading().map(|leading| leading.clock.last_read())
     }
 
     /// Asks for an entry at the next flush, even without commands, because a deadline is due.
-    pub fn want_entry(&mut self) {
+    pub fn request_entry(&mut self) {
         if let Role::Leading(leading) = &mut self.role {
             leading.wants_entry = true;
         }
@@ -370,26 +372,31 @@ impl Replica {
 
     /// Begins to lead after phase 1. Proposes again what may have been chosen, then this ballot's
     /// first own entry.
-    pub(super) fn lead(&mut self, evidence: &PromiseQuorum, sent: HostTime, out: &mut Vec<Effect>) {
-        if self.is_full() {
-            return self.follow(out); // it could not write its first entry
+    pub(super) fn become_leader(
+        &mut self,
+        evidence: &PromiseQuorum,
+        sent: HostTime,
+        out: &mut Vec<Effect>,
+    ) {
+        if self.is_disk_full() {
+            return self.become_follower(out); // it could not write its first entry
         }
         assert!(
             self.log.decided() <= evidence.base(),
             "a leader's base is all that it knows to be decided"
         );
-        let stamp = evidence.stamp().max(self.election.settled());
+        let stamp = evidence.start_time().max(self.election.decided_time());
         let clock = AgreedClock::new(stamp, sent, self.now);
         let peers = self.config.peers();
         let leading = LeaderState::new(evidence, peers, clock, self.now, self.rounds.round());
         for peer in self.peers.values_mut() {
             peer.confirmed = 0;
         }
-        if let Some(source) = evidence.richest() {
-            self.catchup.learn(source, evidence.base());
+        if let Some(source) = evidence.most_complete_voter() {
+            self.catchup.on_peer_decided(source, evidence.base());
         }
         self.role = Role::Leading(Box::new(leading));
-        self.log.forget_above(evidence.last());
+        self.log.drop_above(evidence.last());
         for entry in evidence.chosen() {
             self.propose_entry(entry.clone(), out);
         }
@@ -404,9 +411,9 @@ impl Replica {
                 None => leading.ending = EpochEndPhase::Signed,
             }
         }
-        self.start_round(out);
+        self.start_ping_round(out);
         self.flush_replication(out);
-        self.tell_leader(out);
+        self.report_leader_change(out);
     }
 
     /// Proposes `entry` for the next slot (phase 2a). The leader is its own first acceptor.
@@ -416,9 +423,9 @@ impl Replica {
         };
         let (ballot, base, slot) = (leading.ballot, leading.base, leading.next);
         let bytes = entry.bytes().len();
-        let record = self.accept(ballot, base, slot, entry, out);
+        let record = self.accept_entry(ballot, base, slot, entry, out);
         if let Role::Leading(leading) = &mut self.role {
-            leading.proposed(slot, record, bytes, self.now);
+            leading.on_proposed(slot, record, bytes, self.now);
         }
         slot
     }
@@ -436,8 +443,8 @@ impl Replica {
                 return;
             };
             let has_work = leading.wants_entry || !leading.queue.is_empty();
-            let may = leading.may_propose(self.now, &self.bounds) && self.space != DiskSpace::Full;
-            let gathers = proposed == 0 && leading.gathers_until(self.now).is_some();
+            let may = leading.can_propose(self.now, &self.bounds) && self.space != DiskSpace::Full;
+            let gathers = proposed == 0 && leading.batching_deadline(self.now).is_some();
             if !has_work || !may || leading.own.len() > proposed || gathers {
                 if !leading.queue.is_empty() {
                     leading.blocked_since.get_or_insert(self.now);
@@ -468,9 +475,9 @@ impl Replica {
         let Role::Leading(leading) = &mut self.role else {
             return;
         };
-        let reached = leading.reached(&self.config);
+        let reached = leading.quorum_acked_slot(&self.config);
         if reached > leading.commit {
-            leading.committed(reached, self.now, out);
+            leading.commit_upto(reached, self.now, out);
         }
         let (commit, ballot) = (leading.commit, leading.ballot);
         self.decide_upto(commit, ballot);
@@ -481,25 +488,25 @@ impl Replica {
             && decided > leading.commit
             && decided < leading.next
         {
-            leading.committed(decided, self.now, out);
+            leading.commit_upto(decided, self.now, out);
         }
     }
 
     pub(super) fn tick_leader(&mut self, out: &mut Vec<Effect>) {
-        let waits_for_disk = self.leads() && self.depends_on_slow_disk();
+        let waits_for_disk = self.is_leader() && self.depends_on_slow_disk();
         let Role::Leading(leading) = &mut self.role else {
             return;
         };
         leading.stall_after = if waits_for_disk {
-            DISK_PATIENCE
+            DISK_TIMEOUT
         } else {
             COMMIT_STALL
         };
         if leading.is_stalled(self.now) {
-            self.election.step_aside(self.now);
+            self.election.defer_to_other_candidates(self.now);
         }
-        if leading.is_lost(self.now, &self.log) {
-            return self.follow(out);
+        if leading.must_step_down(self.now, &self.log) {
+            return self.become_follower(out);
         }
         self.check_clocks(out);
     }

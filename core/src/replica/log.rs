@@ -48,7 +48,7 @@ pub(super) struct MemoryLog {
     window: VecDeque<Entry>,
     window_bytes: usize,
     open: BTreeMap<Slot, OpenSlot>,
-    /// The last decided stop-sign, until [`Self::take_stop`] takes it.
+    /// The last decided stop-sign, until [`Self::take_stop_sign`] takes it.
     stop: Option<Entry>,
     /// The latest leader whose `LeaderStart` was ever in this log.
     started: LeadershipStart,
@@ -74,14 +74,14 @@ impl MemoryLog {
                 continue;
             }
             let ballot = ballot.filter(|_| !is_old);
-            log.hear_start(entry.start_at(slot));
+            log.record_leader_start(entry.leader_start_at(slot));
             log.open.insert(slot, OpenSlot { ballot, entry });
         }
-        log.settle();
+        log.advance_decided();
         log
     }
 
-    pub(super) fn bound_window(&mut self, bounds: LogWindow) {
+    pub(super) fn set_window(&mut self, bounds: LogWindow) {
         self.bounds = bounds;
         self.trim();
     }
@@ -109,7 +109,7 @@ impl MemoryLog {
             .map_or(self.decided, |(slot, _)| *slot)
     }
 
-    pub(super) fn open(&self, slot: Slot) -> Option<&OpenSlot> {
+    pub(super) fn open_slot(&self, slot: Slot) -> Option<&OpenSlot> {
         self.open.get(&slot)
     }
 
@@ -118,19 +118,19 @@ impl MemoryLog {
     }
 
     /// The number and the bytes of decided entries in memory, with their limits.
-    pub(super) fn window_load(&self) -> (QueueUsage, QueueUsage) {
+    pub(super) fn window_usage(&self) -> (QueueUsage, QueueUsage) {
         let (slots, bytes) = (self.window.len(), self.window_bytes);
         (
-            QueueUsage::of("decided slots in memory", slots, self.bounds.slots_max),
-            QueueUsage::of("decided bytes in memory", bytes, self.bounds.bytes_max),
+            QueueUsage::new("decided slots in memory", slots, self.bounds.slots_max),
+            QueueUsage::new("decided bytes in memory", bytes, self.bounds.bytes_max),
         )
     }
 
-    pub(super) fn opens(&self) -> impl Iterator<Item = (Slot, &OpenSlot)> {
+    pub(super) fn open_slots(&self) -> impl Iterator<Item = (Slot, &OpenSlot)> {
         self.open.iter().map(|(slot, open)| (*slot, open))
     }
 
-    pub(super) fn opens_from(&self, first: Slot) -> impl Iterator<Item = (Slot, &OpenSlot)> {
+    pub(super) fn open_slots_from(&self, first: Slot) -> impl Iterator<Item = (Slot, &OpenSlot)> {
         self.open.range(first..).map(|(slot, open)| (*slot, open))
     }
 
@@ -152,45 +152,45 @@ impl MemoryLog {
                 return; // its value is decided, and reported as such
             }
         }
-        self.hear_start(open.entry.start_at(slot));
+        self.record_leader_start(open.entry.leader_start_at(slot));
         self.open.insert(slot, open);
     }
 
     /// The latest leader whose `LeaderStart` this server knows from a log.
-    pub(super) const fn started(&self) -> LeadershipStart {
+    pub(super) const fn latest_leader_start(&self) -> LeadershipStart {
         self.started
     }
 
     /// Notes the start of a leader in this log or in one that it continues.
-    pub(super) fn hear_start(&mut self, start: Option<LeadershipStart>) {
+    pub(super) fn record_leader_start(&mut self, start: Option<LeadershipStart>) {
         self.started = self.started.max(start.unwrap_or_default());
     }
 
     /// Whether `slot` holds the value that the leader of `ballot` proposes for it.
-    pub(super) fn holds(&self, slot: Slot, ballot: Ballot) -> bool {
+    pub(super) fn has_value_of_ballot(&self, slot: Slot, ballot: Ballot) -> bool {
         self.open
             .get(&slot)
             .is_some_and(|open| open.ballot.is_none_or(|held| held == ballot))
     }
 
     /// Moves the decided prefix over entries that are known to be decided.
-    pub(super) fn settle(&mut self) {
+    pub(super) fn advance_decided(&mut self) {
         while let Some(open) = self.open.get(&self.decided.next())
             && open.ballot.is_none()
         {
             let entry = open.entry.clone();
-            self.decide(entry);
+            self.decide_next(entry);
         }
     }
 
     /// Decides the next slot with the value `entry`.
-    pub(super) fn decide(&mut self, entry: Entry) {
+    pub(super) fn decide_next(&mut self, entry: Entry) {
         self.decided = self.decided.next();
         self.open.remove(&self.decided);
         if entry.kind() == EntryKind::Stop {
             self.stop = Some(entry.clone());
         }
-        self.hear_start(entry.start_at(self.decided));
+        self.record_leader_start(entry.leader_start_at(self.decided));
         self.window_bytes += entry.bytes().len();
         self.window.push_back(entry);
         self.trim();
@@ -198,27 +198,27 @@ impl MemoryLog {
 
     /// Jumps to `slot`, because a snapshot covers everything up to it. What this server had
     /// accepted there no longer counts (rule 2).
-    pub(super) fn jump(&mut self, slot: Slot) {
+    pub(super) fn skip_to_snapshot(&mut self, slot: Slot) {
         assert!(slot > self.decided, "decided never goes back");
         self.decided = slot;
         self.open = self.open.split_off(&slot.next());
         self.window.clear();
         self.window_bytes = 0;
-        self.settle();
+        self.advance_decided();
     }
 
     /// Takes the last stop-sign that was decided since the previous call.
-    pub(super) fn take_stop(&mut self) -> Option<Entry> {
+    pub(super) fn take_stop_sign(&mut self) -> Option<Entry> {
         self.stop.take()
     }
 
     /// Drops undecided entries, because the epoch is over and they can never be decided.
-    pub(super) fn void(&mut self) {
+    pub(super) fn drop_undecided(&mut self) {
         self.open.retain(|_, open| open.ballot.is_none());
     }
 
     /// Drops accepted entries above `last`. A quorum of promises proved that they were not chosen.
-    pub(super) fn forget_above(&mut self, last: Slot) {
+    pub(super) fn drop_above(&mut self, last: Slot) {
         self.open
             .retain(|slot, open| *slot <= last || open.ballot.is_none());
     }
@@ -230,14 +230,14 @@ impl MemoryLog {
     pub(super) fn decide_upto(&mut self, commit: Slot, ballot: Ballot) {
         while self.decided < commit
             && self.stop.is_none()
-            && self.holds(self.decided.next(), ballot)
+            && self.has_value_of_ballot(self.decided.next(), ballot)
         {
             let Some(open) = self.open.remove(&self.decided.next()) else {
                 return;
             };
-            self.decide(open.entry);
+            self.decide_next(open.entry);
         }
-        self.settle();
+        self.advance_decided();
     }
 
     /// The first decided slot in memory.

@@ -2,7 +2,7 @@
 
 use super::acceptor::HINT_SLOTS;
 use super::{LeaderState, Replica, ReplicaBounds};
-use crate::base::limits::{SNAPSHOT_CHUNKS_OPEN, with_reserve};
+use crate::base::limits::{SNAPSHOT_CHUNKS_OPEN, capacity_with_reserve};
 use alloc::vec;
 use alloc::vec::Vec;
 
@@ -18,7 +18,7 @@ pub struct QueueUsage {
 }
 
 impl QueueUsage {
-    pub(crate) const fn of(what: &'static str, now: usize, most: usize) -> Self {
+    pub(crate) const fn new(what: &'static str, now: usize, most: usize) -> Self {
         Self { what, now, most }
     }
 }
@@ -26,28 +26,35 @@ impl QueueUsage {
 /// The most slots that may be open. A follower keeps what two leaders may leave open, and after a
 /// restart also what was decided since the last hint. A leader may have that twice, below and above
 /// its base, plus what it proposes.
-fn open_max(bounds: &ReplicaBounds) -> usize {
+fn open_slots_max(bounds: &ReplicaBounds) -> usize {
     let hinted = usize::try_from(HINT_SLOTS).unwrap_or(usize::MAX);
     3 * hinted + 5 * bounds.open_slots
 }
 
 impl Replica {
     /// The fill levels of the log in memory and of the queues.
-    pub(crate) fn load(&self) -> Vec<QueueUsage> {
+    pub(crate) fn queue_usage(&self) -> Vec<QueueUsage> {
         let bounds = &self.bounds;
-        let waiting = self.role.leading().map_or(0, LeaderState::waiting);
-        let (window, bytes) = self.log.window_load();
+        let waiting = self.role.leading().map_or(0, LeaderState::queued_count);
+        let (window, bytes) = self.log.window_usage();
         // After a restart, entries known to be decided only wait for missing ones before them. They
         // are not counted.
-        let accepted = self.log.opens().filter(|(_, open)| open.ballot.is_some());
-        let (chunks, reads) = (self.transfer.unwritten(), self.reads.len());
+        let accepted = self
+            .log
+            .open_slots()
+            .filter(|(_, open)| open.ballot.is_some());
+        let (chunks, reads) = (self.transfer.unwritten_chunks(), self.reads.len());
         vec![
             window,
             bytes,
-            QueueUsage::of("open slots", accepted.count(), open_max(bounds)),
-            QueueUsage::of("fetched chunks", chunks, SNAPSHOT_CHUNKS_OPEN),
-            QueueUsage::of("proposals", waiting, with_reserve(bounds.proposals)),
-            QueueUsage::of("reads that wait for a round", reads, bounds.reads),
+            QueueUsage::new("open slots", accepted.count(), open_slots_max(bounds)),
+            QueueUsage::new("fetched chunks", chunks, SNAPSHOT_CHUNKS_OPEN),
+            QueueUsage::new(
+                "proposals",
+                waiting,
+                capacity_with_reserve(bounds.proposals),
+            ),
+            QueueUsage::new("reads that wait for a round", reads, bounds.reads),
         ]
     }
 }

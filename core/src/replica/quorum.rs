@@ -1,6 +1,6 @@
 //! Counts promises, and proves that they were counted.
 //!
-//! Only `PromiseTally::close` makes a [`PromiseQuorum`], so code that takes one cannot run without a
+//! Only `PromiseTally::try_into_quorum` makes a [`PromiseQuorum`], so code that takes one cannot run without a
 //! quorum of complete promises. Other crates cannot forge it:
 //!
 //! ```compile_fail,E0451
@@ -32,7 +32,7 @@ pub(super) struct PromisePart {
 
 impl PromisePart {
     /// The message that reports this part to the candidate of `ballot`.
-    pub(super) fn under(self, ballot: Ballot) -> Message {
+    pub(super) fn into_message(self, ballot: Ballot) -> Message {
         Message::Promise {
             ballot,
             first: self.first,
@@ -88,7 +88,7 @@ impl PartialPromise {
         self.missing != before
     }
 
-    const fn is_whole(&self) -> bool {
+    const fn is_complete(&self) -> bool {
         self.missing.is_none()
     }
 }
@@ -125,32 +125,32 @@ impl PromiseTally {
 
     /// Adds a part of the promise of `from`, and returns whether it covers slots that were missing.
     /// A repeated part counts once.
-    pub(super) fn count(&mut self, from: NodeId, piece: PromisePart) -> bool {
+    pub(super) fn add_part(&mut self, from: NodeId, piece: PromisePart) -> bool {
         let new = || PartialPromise::new(self.first);
         self.promises.entry(from).or_insert_with(new).add(piece)
     }
 
     /// The first slot that the promise of `from` does not cover. `None` if the promise is complete.
-    pub(super) fn missing(&self, from: NodeId) -> Option<Slot> {
+    pub(super) fn first_missing_slot(&self, from: NodeId) -> Option<Slot> {
         let promise = self.promises.get(&from);
         promise.map_or(Some(self.first), |gathered| gathered.missing)
     }
 
     /// Drops the promise of `from`, which restarted. It may have lost what was not durable, and
     /// report something else for the same slots.
-    pub(super) fn forget(&mut self, from: NodeId) {
+    pub(super) fn forget_voter(&mut self, from: NodeId) {
         self.promises.remove(&from);
     }
 
     /// Returns the evidence if a quorum of promises is complete, and the tally otherwise.
-    pub(super) fn close(self) -> Result<PromiseQuorum, Self> {
-        let whole = self.promises.values().filter(|given| given.is_whole());
+    pub(super) fn try_into_quorum(self) -> Result<PromiseQuorum, Self> {
+        let whole = self.promises.values().filter(|given| given.is_complete());
         if whole.count() < self.quorum {
             return Err(self);
         }
         let promises = self.promises.into_iter();
-        let whole = promises.filter(|(_, given)| given.is_whole());
-        Ok(PromiseQuorum::choose(self.ballot, whole.collect()))
+        let whole = promises.filter(|(_, given)| given.is_complete());
+        Ok(PromiseQuorum::choose_values(self.ballot, whole.collect()))
     }
 }
 
@@ -170,7 +170,7 @@ impl PromiseQuorum {
     ///
     /// Slots at or below the highest `decided` of any voter are chosen already, and the voters no
     /// longer report them. Proposing there could choose a second value (rule 1, F7).
-    fn choose(ballot: Ballot, promises: Vec<(NodeId, PartialPromise)>) -> Self {
+    fn choose_values(ballot: Ballot, promises: Vec<(NodeId, PartialPromise)>) -> Self {
         let richest = promises.iter().max_by_key(|(_, gathered)| gathered.decided);
         let base = richest.map_or(Slot::new(0), |(_, gathered)| gathered.decided);
         let richest = richest.map(|(node, _)| *node);
@@ -188,7 +188,7 @@ impl PromiseQuorum {
         // An entry reported under the candidate's own ballot is known to be decided and lies above
         // a gap.
         let counts = |report: &AcceptedReport| {
-            report.slot > base && (report.ballot == ballot || !outlived(report, started))
+            report.slot > base && (report.ballot == ballot || !is_superseded(report, started))
         };
         for report in reports.flatten().filter(counts) {
             let known = best.get(&report.slot).map(|known| known.ballot);
@@ -201,7 +201,7 @@ impl PromiseQuorum {
         let mut slot = base.next();
         while slot <= last {
             let entry = best.remove(&slot).map(|report| report.entry);
-            let entry = entry.unwrap_or_else(|| noop(stamp));
+            let entry = entry.unwrap_or_else(|| noop_entry(stamp));
             stamp = stamp.max(entry.stamp());
             let is_stop = entry.kind() == EntryKind::Stop;
             chosen.push(entry);
@@ -242,12 +242,12 @@ impl PromiseQuorum {
 
     /// The agreed time that the new leader starts at (rule 19). See docs/CONSENSUS.md, "Why a new
     /// leader never ends a lease early".
-    pub const fn stamp(&self) -> ClusterTime {
+    pub const fn start_time(&self) -> ClusterTime {
         self.stamp
     }
 
     /// A voter that has everything up to the base.
-    pub const fn richest(&self) -> Option<NodeId> {
+    pub const fn most_complete_voter(&self) -> Option<NodeId> {
         self.richest
     }
 }
@@ -255,16 +255,16 @@ impl PromiseQuorum {
 /// Whether the reported entry was not chosen, because a later leader began at or below its slot and
 /// did not find it. The quorum of that leader would have reported an entry chosen under a lower
 /// ballot. Proposing it again would bring back the time of a deposed leader.
-fn outlived(report: &AcceptedReport, by: LeadershipStart) -> bool {
+fn is_superseded(report: &AcceptedReport, by: LeadershipStart) -> bool {
     report.ballot < by.ballot && by.slot <= report.slot
 }
 
-fn noop(stamp: ClusterTime) -> Entry {
+fn noop_entry(stamp: ClusterTime) -> Entry {
     Entry::new(EntryKind::Noop, stamp, &[])
 }
 
 /// The highest value that a quorum has reached, which is the `quorum`-th largest.
-pub(super) fn reached<T: Copy + Ord + Default>(values: &mut [T], quorum: usize) -> T {
+pub(super) fn quorum_value<T: Copy + Ord + Default>(values: &mut [T], quorum: usize) -> T {
     values.sort_unstable_by(|a, b| b.cmp(a));
     quorum
         .checked_sub(1)

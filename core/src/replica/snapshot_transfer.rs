@@ -25,7 +25,7 @@ use super::{Effect, FetchedChunk, Replica};
 use crate::base::ids::{NodeId, Slot, SnapshotId};
 use crate::base::limits::{
     SNAPSHOT_CHUNK_BYTES, SNAPSHOT_CHUNKS_OPEN, SNAPSHOT_REQUEST_EVERY, SNAPSHOT_REQUEST_WAIT_MAX,
-    SNAPSHOT_WINDOW, TRANSFER_PATIENCE,
+    SNAPSHOT_SOURCE_TIMEOUT, SNAPSHOT_WINDOW,
 };
 use crate::base::time::HostTime;
 use crate::config::Membership;
@@ -95,7 +95,7 @@ impl SnapshotDownload {
 
     /// Notes that a source offers another, not newer snapshot instead, and whether that one
     /// `is_of_use`.
-    fn deny(&mut self, offer: OfferedSnapshot, is_of_use: bool) {
+    fn on_other_offer(&mut self, offer: OfferedSnapshot, is_of_use: bool) {
         self.denied.insert(offer.from);
         let is_better = |best: OfferedSnapshot| best.id.slot < offer.id.slot;
         if is_of_use && self.instead.is_none_or(is_better) {
@@ -121,13 +121,13 @@ impl SnapshotDownload {
         later.or_else(|| may_have().next()).copied()
     }
 
-    const fn is_whole(&self) -> bool {
+    const fn is_complete(&self) -> bool {
         self.next == self.chunks
     }
 
     /// The chunks to request next. They are few at a time, so that the source can serve others too,
     /// and no more than this server's disk keeps up with.
-    fn wanted(&mut self) -> Vec<u32> {
+    fn next_chunks_to_request(&mut self) -> Vec<u32> {
         let open = u32::try_from(SNAPSHOT_CHUNKS_OPEN).unwrap_or(u32::MAX);
         let window = self.next.saturating_add(SNAPSHOT_WINDOW);
         let end = window.min(self.stored.saturating_add(open));
@@ -170,12 +170,12 @@ impl SnapshotRequest {
         }
     }
 
-    fn rest(&mut self, now: HostTime) {
-        self.rest_until(now.plus(self.rest));
+    fn back_off(&mut self, now: HostTime) {
+        self.pause_until(now.plus(self.rest));
         self.rest = (self.rest * 2).min(SNAPSHOT_REQUEST_WAIT_MAX);
     }
 
-    const fn rest_until(&mut self, until: HostTime) {
+    const fn pause_until(&mut self, until: HostTime) {
         self.rests_until = until;
         self.ask_at = until;
     }
@@ -200,11 +200,11 @@ impl SnapshotTransfer {
             return self.request.map(|request| request.ask_at);
         };
         let waits = incoming.asked > incoming.next;
-        waits.then(|| incoming.moved_at.plus(TRANSFER_PATIENCE))
+        waits.then(|| incoming.moved_at.plus(SNAPSHOT_SOURCE_TIMEOUT))
     }
 
     /// The number of chunks that have arrived and are not written.
-    pub(super) fn unwritten(&self) -> usize {
+    pub(super) fn unwritten_chunks(&self) -> usize {
         self.incoming.as_ref().map_or(0, |incoming| {
             let given = incoming.next.saturating_sub(incoming.stored);
             incoming.held.len() + usize::try_from(given).unwrap_or(usize::MAX)
@@ -218,10 +218,10 @@ impl SnapshotTransfer {
     }
 
     /// The number of chunks of the snapshot `id`, if this server has it.
-    fn chunks(&self, id: SnapshotId) -> Option<u32> {
+    fn chunk_count(&self, id: SnapshotId) -> Option<u32> {
         let mut kept = self.newest.iter().chain(&self.older);
         let known = kept.find(|kept| kept.id == id).map(|kept| kept.chunks);
-        known.or_else(|| self.pins.chunks(id))
+        known.or_else(|| self.pins.chunk_count(id))
     }
 }
 
@@ -235,23 +235,26 @@ impl Replica {
             .is_none_or(|newest| newest.id.slot < id.slot)
         {
             transfer.older = transfer.newest.replace(DurableSnapshot { id, chunks });
-            transfer.pins.on_newer();
+            transfer.pins.on_newer_snapshot();
         }
         if let Some(request) = transfer.request.take_if(|request| id.slot >= request.from)
             && request.due > id.slot
         {
-            self.want_snapshot(request.due);
+            self.request_snapshot(request.due);
         }
     }
 
     /// Asks peers for a snapshot of slot `due` or a later one, although this server's log is
     /// complete. Peers need a while to make theirs, so one of them is asked from time to time.
-    pub fn want_snapshot(&mut self, due: Slot) {
+    pub fn request_snapshot(&mut self, due: Slot) {
         if let Some(request) = &mut self.transfer.request {
             request.due = request.due.max(due);
             return;
         }
-        if self.snapshot().is_none_or(|newest| newest.slot < due) {
+        if self
+            .newest_snapshot()
+            .is_none_or(|newest| newest.slot < due)
+        {
             let ask_at = self.now.plus(SNAPSHOT_REQUEST_EVERY);
             self.transfer.request = Some(SnapshotRequest::new(due, ask_at));
         }
@@ -261,7 +264,7 @@ impl Replica {
     pub fn on_snapshot_lost(&mut self, id: SnapshotId) {
         let transfer = &mut self.transfer;
         let is_other = |kept: &DurableSnapshot| kept.id != id;
-        transfer.pins.lose(id);
+        transfer.pins.on_snapshot_lost(id);
         transfer.older = transfer.older.filter(is_other);
         transfer.newest = transfer.newest.filter(is_other);
         if transfer.newest.is_none() {
@@ -273,7 +276,7 @@ impl Replica {
     /// the oldest first. The host calls this when all of a newer snapshot is given to the disk.
     pub fn pin_snapshots(&mut self) -> Vec<SnapshotId> {
         self.transfer.pins.expire(self.now);
-        self.pinned()
+        self.pinned_snapshots()
     }
 
     /// Stops keeping snapshots for peers, because the disk needs the space.
@@ -282,23 +285,23 @@ impl Replica {
     }
 
     /// Notes that `peer` continues from a snapshot with single entries.
-    pub(super) fn hold_log(&mut self, peer: NodeId, first: Slot) {
+    pub(super) fn pin_log_for_peer(&mut self, peer: NodeId, first: Slot) {
         self.transfer.pins.on_catch_up(peer, first, self.now);
     }
 
     /// The snapshots that peers are fetching, the oldest first.
-    pub fn pinned(&self) -> Vec<SnapshotId> {
+    pub fn pinned_snapshots(&self) -> Vec<SnapshotId> {
         self.transfer.pins.ids()
     }
 
     /// The newest durable snapshot of this server.
-    pub fn snapshot(&self) -> Option<SnapshotId> {
+    pub fn newest_snapshot(&self) -> Option<SnapshotId> {
         self.transfer.newest.map(|kept| kept.id)
     }
 
     /// Whether a snapshot is on its way that has missing entries. While this server fetches one
     /// only to keep it for others, it still asks for entries.
-    pub(super) fn awaits_snapshot(&self) -> bool {
+    pub(super) fn is_awaiting_snapshot(&self) -> bool {
         let incoming = self.transfer.incoming.as_ref();
         incoming.is_some_and(|incoming| incoming.id.slot > self.log.decided())
     }
@@ -314,7 +317,7 @@ impl Replica {
     }
 
     /// Sends a chunk that `peer` asked for, or offers the newest snapshot if the chunk is gone.
-    pub fn give_chunk(
+    pub fn send_chunk(
         &self,
         peer: NodeId,
         (id, index): (SnapshotId, u32),
@@ -337,9 +340,15 @@ impl Replica {
         index: u32,
         out: &mut Vec<Effect>,
     ) {
-        if let Some(chunks) = self.transfer.chunks(id).filter(|chunks| index < *chunks) {
-            if self.space() == DiskSpace::Enough {
-                self.transfer.pins.on_get(from, id, chunks, self.now);
+        if let Some(chunks) = self
+            .transfer
+            .chunk_count(id)
+            .filter(|chunks| index < *chunks)
+        {
+            if self.disk_space() == DiskSpace::Enough {
+                self.transfer
+                    .pins
+                    .on_chunk_requested(from, id, chunks, self.now);
             }
             let peer = from;
             out.push(Effect::LoadChunk { peer, id, index });
@@ -355,41 +364,41 @@ impl Replica {
         chunks: u32,
         out: &mut Vec<Effect>,
     ) {
-        self.catchup.learn(from, id.slot);
+        self.catchup.on_peer_decided(from, id.slot);
         let offer = OfferedSnapshot { from, id, chunks };
-        let is_of_use = self.is_of_use(offer);
+        let is_of_use = self.is_offer_useful(offer);
         if let Some(incoming) = &mut self.transfer.incoming {
             // Only an offer of the current source matters: it no longer has the snapshot that is
             // being fetched.
-            if incoming.is_whole() || incoming.source != from || incoming.id == id {
+            if incoming.is_complete() || incoming.source != from || incoming.id == id {
                 return;
             }
             if id.slot <= incoming.id.slot || !is_of_use {
-                incoming.deny(offer, is_of_use);
+                incoming.on_other_offer(offer, is_of_use);
                 return self.try_another_source(out);
             }
         }
         if is_of_use {
-            self.fetch(offer, out);
+            self.begin_download(offer, out);
         }
     }
 
-    fn is_of_use(&self, OfferedSnapshot { id, chunks, .. }: OfferedSnapshot) -> bool {
+    fn is_offer_useful(&self, OfferedSnapshot { id, chunks, .. }: OfferedSnapshot) -> bool {
         let rests = self.transfer.rests_until.is_some_and(|at| self.now < at);
         let is_wanted = id.slot > self.log.decided() || self.transfer.is_requested(id, self.now);
         is_wanted && chunks > 0 && !rests
     }
 
     /// Begins to fetch a snapshot, and abandons the current one.
-    fn fetch(&mut self, offer: OfferedSnapshot, out: &mut Vec<Effect>) {
-        if self.leads() {
+    fn begin_download(&mut self, offer: OfferedSnapshot, out: &mut Vec<Effect>) {
+        if self.is_leader() {
             // The entries below this leader's base exist only in a snapshot, and a leader never
             // installs one. Another server has more.
-            self.follow(out);
+            self.become_follower(out);
         }
-        self.abandon(out);
+        self.abandon_download(out);
         self.transfer.incoming = Some(SnapshotDownload::begin(offer, self.now));
-        self.ask_chunks(out);
+        self.request_chunks(out);
     }
 
     /// Takes a chunk from any peer, since snapshots with equal identifiers have equal bytes.
@@ -420,7 +429,7 @@ impl Replica {
             incoming.next += 1;
             (incoming.moved_at, incoming.silent) = (self.now, 0);
         }
-        self.ask_chunks(out);
+        self.request_chunks(out);
     }
 
     /// Notes how many chunks of a fetched snapshot are on this server's disk.
@@ -433,17 +442,17 @@ impl Replica {
             if incoming.asked <= incoming.next {
                 incoming.moved_at = now; // only this server's disk was slow
             }
-            self.ask_chunks(out);
+            self.request_chunks(out);
         }
     }
 
-    pub(super) fn tick_transfer(&mut self, out: &mut Vec<Effect>) {
+    pub(super) fn tick_snapshot_transfer(&mut self, out: &mut Vec<Effect>) {
         let Some(incoming) = &self.transfer.incoming else {
-            return self.tick_request(out);
+            return self.tick_snapshot_request(out);
         };
         let id = incoming.id;
         if id.slot <= self.log.decided() && !self.transfer.is_requested(id, self.now) {
-            return self.abandon(out); // the log has caught up without it
+            return self.abandon_download(out); // the log has caught up without it
         }
         if self.transfer.wake_at().is_some_and(|at| at <= self.now) {
             if let Some(incoming) = &mut self.transfer.incoming {
@@ -453,7 +462,7 @@ impl Replica {
         }
     }
 
-    fn tick_request(&mut self, out: &mut Vec<Effect>) {
+    fn tick_snapshot_request(&mut self, out: &mut Vec<Effect>) {
         let now = self.now;
         let Some(request) = &mut self.transfer.request else {
             return;
@@ -473,7 +482,7 @@ impl Replica {
     /// Goes on with another source, from the first missing chunk. If every reachable peer was asked
     /// in vain, no peer has the snapshot any more. An older one and the log after it must do.
     fn try_another_source(&mut self, out: &mut Vec<Effect>) {
-        let (now, there, peers) = (self.now, self.there(), self.peers.len());
+        let (now, there, peers) = (self.now, self.reachable_peers_or_all(), self.peers.len());
         let Some(incoming) = &mut self.transfer.incoming else {
             return;
         };
@@ -481,18 +490,22 @@ impl Replica {
             incoming.source = source;
             incoming.moved_at = now;
             incoming.asked = incoming.next;
-            return self.ask_chunks(out);
+            return self.request_chunks(out);
         }
         let instead = incoming.instead;
-        match instead.filter(|offer| self.is_of_use(*offer)) {
-            Some(offer) => self.fetch(offer, out),
-            None => self.abandon(out),
+        match instead.filter(|offer| self.is_offer_useful(*offer)) {
+            Some(offer) => self.begin_download(offer, out),
+            None => self.abandon_download(out),
         }
     }
 
     /// The peers that answer pings, or all peers if none does.
-    fn there(&self) -> Vec<NodeId> {
-        let hears = |node: &NodeId| self.peers.get(node).is_some_and(|peer| self.hears(peer));
+    fn reachable_peers_or_all(&self) -> Vec<NodeId> {
+        let hears = |node: &NodeId| {
+            self.peers
+                .get(node)
+                .is_some_and(|peer| self.is_reachable(peer))
+        };
         let there: Vec<NodeId> = self.config.peers().filter(hears).collect();
         if there.is_empty() {
             return self.config.peers().collect();
@@ -500,17 +513,17 @@ impl Replica {
         there
     }
 
-    fn ask_chunks(&mut self, out: &mut Vec<Effect>) {
+    fn request_chunks(&mut self, out: &mut Vec<Effect>) {
         let Some(incoming) = &mut self.transfer.incoming else {
             return;
         };
         let (id, source) = (incoming.id, incoming.source);
-        for index in incoming.wanted() {
+        for index in incoming.next_chunks_to_request() {
             out.push(Effect::send(source, Message::SnapshotGet { id, index }));
         }
     }
 
-    fn abandon(&mut self, out: &mut Vec<Effect>) {
+    fn abandon_download(&mut self, out: &mut Vec<Effect>) {
         if let Some(incoming) = self.transfer.incoming.take() {
             out.push(Effect::Abandon { id: incoming.id });
         }
@@ -521,7 +534,7 @@ impl Replica {
     pub fn postpone_snapshot(&mut self, id: SnapshotId) {
         let incoming = &mut self.transfer.incoming;
         if incoming.take_if(|incoming| incoming.id == id).is_some() {
-            self.transfer.rests_until = Some(self.now.plus(TRANSFER_PATIENCE));
+            self.transfer.rests_until = Some(self.now.plus(SNAPSHOT_SOURCE_TIMEOUT));
         }
     }
 
@@ -534,21 +547,21 @@ impl Replica {
         if let Some(request) = &mut self.transfer.request
             && id.slot >= request.from
         {
-            request.rest(now);
+            request.back_off(now);
         }
     }
 
     /// Fetches a snapshot for others again without a pause, because there may be space for it.
     pub const fn retry_snapshot_request(&mut self) {
         if let Some(request) = &mut self.transfer.request {
-            request.rest_until(self.now);
+            request.pause_until(self.now);
         }
     }
 
     /// Installs a durable snapshot: every slot up to its own is decided, and the node continues
     /// from it. `membership` names the voters according to the snapshot. Returns false if the log
     /// has come as far without it.
-    pub fn install(
+    pub fn install_snapshot(
         &mut self,
         id: SnapshotId,
         membership: Membership,
@@ -556,19 +569,19 @@ impl Replica {
     ) -> bool {
         let incoming = self.transfer.incoming.take();
         assert!(
-            self.transfer.chunks(id).is_some(),
+            self.transfer.chunk_count(id).is_some(),
             "only a durable snapshot of this server's own disk is installed"
         );
         if id.slot <= self.log.decided() {
             return false;
         }
-        if self.leads() {
-            self.follow(out);
+        if self.is_leader() {
+            self.become_follower(out);
         }
-        self.log.jump(id.slot);
+        self.log.skip_to_snapshot(id.slot);
         self.end_epoch(membership);
-        self.look_for_stop();
-        self.say_caught_up(out);
+        self.end_epoch_if_stopped();
+        self.send_accepted_after_catch_up(out);
         if let Some(incoming) = incoming {
             let from = self.log.decided().next();
             out.push(Effect::send(incoming.source, Message::CatchUp { from }));

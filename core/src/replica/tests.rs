@@ -41,7 +41,7 @@ fn at(ms: u64) -> HostTime {
 }
 
 /// Server 2 sends a message.
-fn hear(replica: &mut Replica, ms: u64, message: Message) -> Vec<Effect> {
+fn receive(replica: &mut Replica, ms: u64, message: Message) -> Vec<Effect> {
     let mut out = Vec::new();
     replica.on_message(at(ms), NodeId::new(2), Boot::new(1), message, &mut out);
     out
@@ -62,7 +62,7 @@ fn a_frame_takes_so_many_proposals_however_small_they_are() {
         clock_ns: 0,
         fitness: Fitness::default(),
     };
-    hear(&mut replica, 0, pong);
+    receive(&mut replica, 0, pong);
     let proposal = |number| Proposal {
         number,
         command: Bytes::new(),
@@ -92,12 +92,12 @@ fn a_server_whose_disk_hangs_learns_nothing() {
         entries: vec![entry(first)],
         decided: Slot::new(9),
     };
-    hear(&mut replica, 0, decided(1));
-    hear(&mut replica, 100, decided(2));
+    receive(&mut replica, 0, decided(1));
+    receive(&mut replica, 100, decided(2));
     assert_eq!(replica.decided(), Slot::new(2), "a disk may take a while");
-    hear(&mut replica, 400, decided(3));
+    receive(&mut replica, 400, decided(3));
     assert_eq!(replica.decided(), Slot::new(2));
-    replica.on_durable(at(500), replica.records().0);
-    hear(&mut replica, 500, decided(3));
+    replica.on_durable(at(500), replica.record_progress().0);
+    receive(&mut replica, 500, decided(3));
     assert_eq!(replica.decided(), Slot::new(3));
 }

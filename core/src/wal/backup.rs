@@ -41,7 +41,7 @@ pub struct KeyFingerprint(NonZeroU64);
 
 impl KeyFingerprint {
     /// The mark of the token key with this public ID.
-    pub fn of(key_id: &str) -> Self {
+    pub fn from_key_id(key_id: &str) -> Self {
         Self(NonZeroU64::new(hash64(key_id.as_bytes())).unwrap_or(NonZeroU64::MIN))
     }
 }

@@ -8,17 +8,17 @@ use crc32fast::Hasher;
 
 /// A length as written to the log. No buffer here is longer than 2^32 bytes. If one were, a panic
 /// would be better than a wrong length on the disk.
-pub(super) fn u32_of(len: usize) -> u32 {
+pub(super) fn to_u32(len: usize) -> u32 {
     u32::try_from(len).expect("a length in the log fits 32 bits")
 }
 
 /// A length or offset in a file. No platform has a `usize` of more than 64 bits.
-pub(super) fn u64_of(len: usize) -> u64 {
+pub(super) fn to_u64(len: usize) -> u64 {
     u64::try_from(len).unwrap_or(u64::MAX)
 }
 
 /// A length read from a file. `usize::MAX` if it exceeds what memory can hold.
-pub(super) fn usize_of(len: impl Into<u64>) -> usize {
+pub(super) fn to_usize(len: impl Into<u64>) -> usize {
     usize::try_from(len.into()).unwrap_or(usize::MAX)
 }
 
@@ -28,7 +28,7 @@ pub(super) fn round_up(len: usize, unit: usize) -> usize {
 }
 
 /// The bytes from `from` to `to`, cut off at the end of the slice.
-pub(super) fn part(bytes: &[u8], from: usize, to: usize) -> &[u8] {
+pub(super) fn clamped_slice(bytes: &[u8], from: usize, to: usize) -> &[u8] {
     let to = to.min(bytes.len());
     bytes.get(from..to).unwrap_or_default()
 }
@@ -57,7 +57,7 @@ pub(super) fn crc_over(before: u32, parts: &[&[u8]]) -> u32 {
 }
 
 /// Fills the first eight bytes with the hash of the others.
-pub(super) fn put_check(bytes: &mut [u8]) {
+pub(super) fn put_checksum(bytes: &mut [u8]) {
     if let Some((check, rest)) = bytes.split_first_chunk_mut() {
         *check = hash64(rest).to_le_bytes();
     }

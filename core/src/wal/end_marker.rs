@@ -10,7 +10,7 @@
 //! one is still true. The copies are written in turn, since the disk may read one while it changes.
 
 use super::ATOM_BYTES;
-use super::bytes::{part, put_check};
+use super::bytes::{clamped_slice, put_checksum};
 use crate::base::hash::hash64;
 use crate::base::ids::{Incarnation, SegmentNo, Slot};
 use alloc::vec::Vec;
@@ -57,7 +57,7 @@ impl EndMarker {
         to.put_u64_le(self.end.segment.get());
         to.put_u64_le(self.end.offset);
         to.put_u64_le(self.snapshot.get());
-        put_check(&mut to);
+        put_checksum(&mut to);
         to.resize(ATOM_BYTES, 0);
         to
     }
@@ -71,7 +71,7 @@ impl EndMarker {
     }
 
     fn decode_copy(copy: &[u8]) -> Option<Self> {
-        let (check, checked) = part(copy, 0, COPY_BYTES).split_first_chunk()?;
+        let (check, checked) = clamped_slice(copy, 0, COPY_BYTES).split_first_chunk()?;
         let mut from = checked.strip_prefix(&MAGIC)?;
         (u64::from_le_bytes(*check) == hash64(checked)).then(|| Self {
             incarnation: Incarnation::new(from.get_u64_le()),
@@ -89,7 +89,7 @@ mod tests {
     use super::{ATOM_BYTES, COPY_BYTES, EndMarker, LogEnd};
     use crate::base::ids::{Incarnation, SegmentNo, Slot};
 
-    fn reached(segment: u64, offset: u64) -> EndMarker {
+    fn end_marker(segment: u64, offset: u64) -> EndMarker {
         let segment = SegmentNo::new(segment);
         EndMarker {
             incarnation: Incarnation::new(7),
@@ -100,7 +100,7 @@ mod tests {
 
     #[test]
     fn the_bytes_are_frozen() {
-        let bytes = reached(2, 4096).encode();
+        let bytes = end_marker(2, 4096).encode();
         let fields = [7_u64, 2, 4096, 9].map(u64::to_le_bytes).concat();
         assert_eq!(bytes[8..COPY_BYTES], [b"TNREND01", &fields[..]].concat());
         assert_eq!(bytes[..8], 0xbe78_0ae0_3579_94f2_u64.to_le_bytes());
@@ -108,7 +108,7 @@ mod tests {
 
     #[test]
     fn the_later_whole_copy_counts() {
-        let (earlier, later) = (reached(1, 8192), reached(2, 4096));
+        let (earlier, later) = (end_marker(1, 8192), end_marker(2, 4096));
         for (copies, at) in [([earlier, later], ATOM_BYTES), ([later, earlier], 0)] {
             let file = copies.map(|copy| copy.encode()).concat();
             assert_eq!(EndMarker::decode(&file), Some(later));

@@ -2,9 +2,9 @@
 //! them.
 
 use super::LogIdentity;
-use super::bytes::u64_of;
+use super::bytes::to_u64;
 use super::damage::{DamageKind, LogDamage};
-use super::record::{CheckedRecord, RecordKind, record_at};
+use super::record::{CheckedRecord, RecordKind, read_record_at};
 use crate::base::ids::{Ballot, Lsn, SegmentNo, Slot};
 use crate::base::limits::BATCH_BYTES_MAX;
 use crate::entry::Entry;
@@ -93,7 +93,7 @@ impl SlotIndex {
         let last = self.shelves.last_mut();
         let shelf = match last.filter(|shelf| shelf.segment == span.segment) {
             Some(shelf) => shelf,
-            None => self.shelves.push_mut(SegmentPieces::of(span.segment)),
+            None => self.shelves.push_mut(SegmentPieces::new(span.segment)),
         };
         shelf.min = shelf.min.min(min);
         shelf.max = shelf.max.max(max);
@@ -121,7 +121,7 @@ impl SlotIndex {
     }
 
     /// The first segment before `end` with an entry above slot `upto`, or `end` if there is none.
-    pub(super) fn first_above(&self, upto: Slot, end: SegmentNo) -> SegmentNo {
+    pub(super) fn first_segment_above(&self, upto: Slot, end: SegmentNo) -> SegmentNo {
         let mut shelves = self.shelves.iter();
         let first = shelves.find(|shelf| shelf.max > upto || shelf.segment >= end);
         first.map_or(end, |shelf| shelf.segment)
@@ -133,9 +133,9 @@ impl SlotIndex {
     }
 
     /// Plans the reads for the slots from `from` to `upto`, or for fewer if that is too much. The
-    /// caller reads each piece that [`ReadPlan::next_piece`] names and passes it to [`ReadPlan::take`].
-    pub fn plan(&self, from: Slot, upto: Slot) -> ReadPlan {
-        let (mut pieces, mut upto) = self.candidates(from, upto);
+    /// caller reads each piece that [`ReadPlan::next_piece`] names and passes it to [`ReadPlan::collect_entries`].
+    pub fn plan_read(&self, from: Slot, upto: Slot) -> ReadPlan {
+        let (mut pieces, mut upto) = self.candidate_pieces(from, upto);
         pieces.sort_by_key(|piece| piece.min);
         let mut read = 0;
         let mut taken = 0;
@@ -160,7 +160,7 @@ impl SlotIndex {
 
     /// The pieces that may hold slots from `from` to `upto`, and the last slot that they cover. It
     /// stops early, so that a load does not walk a long log to its end.
-    fn candidates(&self, from: Slot, upto: Slot) -> (Vec<LogPiece>, Slot) {
+    fn candidate_pieces(&self, from: Slot, upto: Slot) -> (Vec<LogPiece>, Slot) {
         let mut pieces: Vec<LogPiece> = Vec::new();
         let mut upto = upto;
         for (index, shelf) in self.shelves.iter().enumerate() {
@@ -185,7 +185,7 @@ impl SlotIndex {
 }
 
 impl SegmentPieces {
-    const fn of(segment: SegmentNo) -> Self {
+    const fn new(segment: SegmentNo) -> Self {
         Self {
             segment,
             min: Slot::new(u64::MAX),
@@ -226,21 +226,21 @@ impl ReadPlan {
 
     /// Collects the entries in the `bytes` of `piece`. Damage is an error, because the bytes were
     /// valid when they were written or recovered.
-    pub fn take(&mut self, piece: &LogPiece, bytes: &[u8]) -> Result<(), LogDamage> {
-        assert!(u64_of(bytes.len()) == piece.len, "a piece is read whole");
-        let seed = self.identity.seed(piece.segment);
+    pub fn collect_entries(&mut self, piece: &LogPiece, bytes: &[u8]) -> Result<(), LogDamage> {
+        assert!(to_u64(bytes.len()) == piece.len, "a piece is read whole");
+        let seed = self.identity.checksum_seed(piece.segment);
         let (mut at, mut chain) = (0, piece.chain);
         while at < bytes.len() {
             let damage = |slot, problem| LogDamage {
                 segment: piece.segment,
-                offset: piece.offset + u64_of(at),
+                offset: piece.offset + to_u64(at),
                 slot,
                 problem,
             };
-            let found = record_at(bytes, at, piece.first, seed, chain)
+            let found = read_record_at(bytes, at, piece.first, seed, chain)
                 .map_err(|problem| damage(None, problem))?;
             let slot = found.head.slot;
-            self.consider(&found)
+            self.collect_record(&found)
                 .map_err(|problem| damage(Some(slot), problem))?;
             chain = found.head.chain;
             at += found.head.record_bytes();
@@ -248,7 +248,7 @@ impl ReadPlan {
         Ok(())
     }
 
-    fn consider(&mut self, found: &CheckedRecord<'_>) -> Result<(), DamageKind> {
+    fn collect_record(&mut self, found: &CheckedRecord<'_>) -> Result<(), DamageKind> {
         let ballot = match found.head.kind {
             RecordKind::Accepted => Some(found.head.ballot),
             RecordKind::Decided => None,

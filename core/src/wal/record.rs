@@ -15,7 +15,7 @@
 //! The first eight bytes are never all zero. A group is stored with them last, so recovery
 //! recognizes a group that was only partly stored.
 
-use super::bytes::{crc_over, get_ballot, part, put_ballot, round_up, u64_of, usize_of};
+use super::bytes::{clamped_slice, crc_over, get_ballot, put_ballot, round_up, to_u64, to_usize};
 use super::damage::{DamageKind, check_field};
 use crate::base::ids::{Ballot, Epoch, GroupId, Lsn, Slot};
 use bytes::{Buf, BufMut};
@@ -76,7 +76,7 @@ pub(super) struct RecordHeader {
 
 impl RecordHeader {
     /// A header without a slot or a position, which are filled in later.
-    pub(super) const fn of(kind: RecordKind) -> Self {
+    pub(super) const fn new(kind: RecordKind) -> Self {
         Self {
             kind,
             lsn: Lsn::new(0),
@@ -93,7 +93,7 @@ impl RecordHeader {
 
     /// The length of the whole record.
     pub(super) fn record_bytes(&self) -> usize {
-        record_bytes(usize_of(self.len))
+        record_bytes(to_usize(self.len))
     }
 
     /// The position at which the record's group begins.
@@ -102,7 +102,7 @@ impl RecordHeader {
         start.map(Lsn::new)
     }
 
-    fn bytes(&self, crc: u32) -> [u8; HEAD_BYTES] {
+    fn encode_with_crc(&self, crc: u32) -> [u8; HEAD_BYTES] {
         let mut bytes = [0; HEAD_BYTES];
         let mut to = bytes.as_mut_slice();
         to.put_u32_le(crc);
@@ -125,14 +125,14 @@ impl RecordHeader {
     /// The chained checksum after this record, where `before` is the chained checksum so far.
     /// `payload` includes its padding.
     pub(super) fn chain_after(&self, before: u32, payload: &[u8]) -> u32 {
-        let bytes = Self { chain: 0, ..*self }.bytes(0);
+        let bytes = Self { chain: 0, ..*self }.encode_with_crc(0);
         crc_over(before, &[&bytes, payload])
     }
 
     /// Encodes the header with its checksum.
     pub(super) fn encode(&self, seed: u32) -> [u8; HEAD_BYTES] {
-        let crc = head_crc(seed, &self.bytes(0));
-        let bytes = self.bytes(crc);
+        let crc = head_crc(seed, &self.encode_with_crc(0));
+        let bytes = self.encode_with_crc(crc);
         debug_assert_eq!(Self::decode(&bytes, seed), Ok(*self));
         bytes
     }
@@ -173,7 +173,7 @@ pub(super) fn record_bytes(len: usize) -> usize {
 }
 
 fn head_crc(seed: u32, bytes: &[u8; HEAD_BYTES]) -> u32 {
-    crc_over(seed, &[part(bytes, 4, HEAD_BYTES)])
+    crc_over(seed, &[clamped_slice(bytes, 4, HEAD_BYTES)])
 }
 
 /// A record that passed its checks.
@@ -185,7 +185,7 @@ pub(super) struct CheckedRecord<'a> {
 
 /// Reads the header at `offset` of `bytes`, a segment or a piece of one that begins at position
 /// `first`. Checks everything but the chained checksum.
-pub(super) fn head_at(
+pub(super) fn read_header_at(
     bytes: &[u8],
     offset: usize,
     first: Lsn,
@@ -196,11 +196,11 @@ pub(super) fn head_at(
         .get(offset..)
         .and_then(|rest| rest.first_chunk::<HEAD_BYTES>())
         .ok_or(DamageKind::Length {
-            len: u64_of(HEAD_BYTES),
-            room: u64_of(room),
+            len: to_u64(HEAD_BYTES),
+            room: to_u64(room),
         })?;
     let head = RecordHeader::decode(head, seed)?;
-    let expected = Lsn::new(first.get() + u64_of(offset));
+    let expected = Lsn::new(first.get() + to_u64(offset));
     if head.lsn != expected {
         return Err(DamageKind::Misplaced {
             expected,
@@ -211,19 +211,19 @@ pub(super) fn head_at(
 }
 
 /// Reads the record at `offset` and checks all of it. `before` is the chained checksum so far.
-pub(super) fn record_at(
+pub(super) fn read_record_at(
     bytes: &[u8],
     offset: usize,
     first: Lsn,
     seed: u32,
     before: u32,
 ) -> Result<CheckedRecord<'_>, DamageKind> {
-    let head = head_at(bytes, offset, first, seed)?;
+    let head = read_header_at(bytes, offset, first, seed)?;
     let payload = bytes
         .get(offset + HEAD_BYTES..offset.saturating_add(head.record_bytes()))
         .ok_or(DamageKind::Length {
-            len: u64_of(head.record_bytes()),
-            room: u64_of(bytes.len() - offset),
+            len: to_u64(head.record_bytes()),
+            room: to_u64(bytes.len() - offset),
         })?;
     let expected = head.chain_after(before, payload);
     if head.chain != expected {
@@ -232,7 +232,7 @@ pub(super) fn record_at(
             found: head.chain,
         });
     }
-    let payload = payload.get(..usize_of(head.len)).unwrap_or_default();
+    let payload = payload.get(..to_usize(head.len)).unwrap_or_default();
     Ok(CheckedRecord { head, payload })
 }
 

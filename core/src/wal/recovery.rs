@@ -2,7 +2,7 @@
 
 use self::group::{BrokenGroup, GroupStart, IntactGroup, Segment};
 use self::slot_records::SlotRecords;
-use super::bytes::{crc_over, is_zero, part, round_up, u64_of, usize_of, written_end};
+use super::bytes::{clamped_slice, crc_over, is_zero, round_up, to_u64, to_usize, written_end};
 use super::damage::{DamageKind, LogDamage};
 use super::end_marker::LogEnd;
 use super::index::{GroupExtent, SlotIndex};
@@ -77,7 +77,7 @@ impl LogTail {
     }
 
     /// Confirms that the end of the log is safe, and returns what was recovered.
-    pub fn done(self) -> (RecoveredState, LogWriter) {
+    pub fn confirm_durable(self) -> (RecoveredState, LogWriter) {
         (self.recovered, self.writer)
     }
 }
@@ -90,7 +90,7 @@ struct DroppedGroup {
     damage: LogDamage,
 }
 
-/// The slot of the durable snapshot below the log. Only [`SnapshotFloor::of`] makes one, so a log whose
+/// The slot of the durable snapshot below the log. Only [`SnapshotFloor::from_snapshots`] makes one, so a log whose
 /// beginning is gone is never read without the snapshot that replaces it.
 #[derive(Clone, Copy, Debug)]
 pub struct SnapshotFloor(Slot);
@@ -116,7 +116,11 @@ impl SnapshotFloor {
     /// An older snapshot will not do, even if the log continues from it. A snapshot from a peer may
     /// have skipped entries that were accepted here and never chosen, and a later hint in the log
     /// declares all slots below it decided.
-    pub fn of(superblock: &Superblock, whole: Slot, named: Slot) -> Result<Self, SnapshotMissing> {
+    pub fn from_snapshots(
+        superblock: &Superblock,
+        whole: Slot,
+        named: Slot,
+    ) -> Result<Self, SnapshotMissing> {
         let needed = superblock.snapshot.max(named);
         if whole < needed {
             return Err(SnapshotMissing {
@@ -152,7 +156,7 @@ impl Recovery {
             at: None,
             dropped: None,
             empty: None,
-            winners: SlotRecords::above(floor.0),
+            winners: SlotRecords::above_floor(floor.0),
             index: SlotIndex::new(superblock.identity),
         }
     }
@@ -163,43 +167,46 @@ impl Recovery {
     }
 
     /// Reads all bytes of segment `number`. The caller passes all segments in order. If one is
-    /// missing and later ones exist, it calls [`Self::hole`] instead.
-    pub fn segment(&mut self, number: SegmentNo, bytes: &[u8]) -> Result<(), LogDamage> {
+    /// missing and later ones exist, it calls [`Self::missing_segment_damage`] instead.
+    pub fn read_segment(&mut self, number: SegmentNo, bytes: &[u8]) -> Result<(), LogDamage> {
         assert!(
             number == self.next,
             "segments are handed in one after another"
         );
         self.next = number.next();
-        let len = u64_of(bytes.len());
+        let len = to_u64(bytes.len());
         if len < SEGMENT_BYTES_MIN || !bytes.len().is_multiple_of(SECTOR_BYTES) {
-            return Err(damage_of(number, DamageKind::SegmentLength { len }));
+            return Err(segment_damage(number, DamageKind::SegmentLength { len }));
         }
         if is_zero(bytes) {
-            if self.begins_late(number) {
+            if self.is_first_after_truncation(number) {
                 // The log was truncated to this segment only after its header was synced.
-                return Err(missing(number));
+                return Err(missing_segment(number));
             }
             self.empty.get_or_insert(number);
             if self.at.is_none() {
                 let identity = &self.superblock.identity;
-                self.at = Some(WritePosition::fresh(identity, number, len));
+                self.at = Some(WritePosition::empty_log(identity, number, len));
             }
             return Ok(());
         }
         if let Some(segment) = self.empty {
-            return Err(damage_of(segment, DamageKind::EmptyBefore { used: number }));
+            return Err(segment_damage(
+                segment,
+                DamageKind::EmptyBefore { used: number },
+            ));
         }
         if let Some(dropped) = &self.dropped {
             return Err(dropped.damage.clone());
         }
-        let mut at = self.beginning(number, bytes)?;
+        let mut at = self.start_position(number, bytes)?;
         let segment = Segment {
             number,
             bytes,
             first: at.first,
-            seed: self.superblock.identity.seed(number),
+            seed: self.superblock.identity.checksum_seed(number),
         };
-        self.groups(&segment, &mut at)?;
+        self.read_groups(&segment, &mut at)?;
         if at.offset > 0 || self.at.is_none() {
             self.at = Some(at);
         }
@@ -207,20 +214,20 @@ impl Recovery {
     }
 
     /// The damage to report if segment `number` is missing although a later one exists.
-    pub fn hole(&self, number: SegmentNo) -> LogDamage {
-        missing(number)
+    pub fn missing_segment_damage(&self, number: SegmentNo) -> LogDamage {
+        missing_segment(number)
     }
 
     /// Whether segment `number` is the first one left, after earlier ones were removed.
-    fn begins_late(&self, number: SegmentNo) -> bool {
+    fn is_first_after_truncation(&self, number: SegmentNo) -> bool {
         number == self.superblock.first_segment && number > SegmentNo::new(1)
     }
 
     /// The position at which the log continues in a segment.
-    fn beginning(&self, number: SegmentNo, bytes: &[u8]) -> Result<WritePosition, LogDamage> {
+    fn start_position(&self, number: SegmentNo, bytes: &[u8]) -> Result<WritePosition, LogDamage> {
         let identity = self.superblock.identity;
-        let segment_bytes = u64_of(bytes.len());
-        let late = self.begins_late(number);
+        let segment_bytes = to_u64(bytes.len());
+        let late = self.is_first_after_truncation(number);
         match &self.at {
             Some(at) => Ok(WritePosition {
                 segment: number,
@@ -230,24 +237,30 @@ impl Recovery {
                 ..at.clone()
             }),
             // The earlier segments are gone, but the header remembers where they ended.
-            None if late => SegmentHeader::decode(part(bytes, 0, SECTOR_BYTES))
-                .and_then(|header| header.believe(&identity, number, segment_bytes))
-                .map_err(|problem| damage_of(number, problem)),
-            None => Ok(WritePosition::fresh(&identity, number, segment_bytes)),
+            None if late => SegmentHeader::decode(clamped_slice(bytes, 0, SECTOR_BYTES))
+                .and_then(|header| {
+                    header.position_after_truncation(&identity, number, segment_bytes)
+                })
+                .map_err(|problem| segment_damage(number, problem)),
+            None => Ok(WritePosition::empty_log(&identity, number, segment_bytes)),
         }
     }
 
     /// Whether the group at `at` is the first one left, so that nothing remains to compare its
     /// predecessor with.
-    fn is_first_left(&self, at: &WritePosition) -> bool {
-        at.offset == 0 && self.begins_late(at.segment)
+    fn is_first_remaining_group(&self, at: &WritePosition) -> bool {
+        at.offset == 0 && self.is_first_after_truncation(at.segment)
     }
 
     /// Reads the segment's groups up to its end or the end of the log.
-    fn groups(&mut self, segment: &Segment<'_>, at: &mut WritePosition) -> Result<(), LogDamage> {
+    fn read_groups(
+        &mut self,
+        segment: &Segment<'_>,
+        at: &mut WritePosition,
+    ) -> Result<(), LogDamage> {
         loop {
-            let offset = usize_of(at.offset);
-            if offset > 0 && is_zero(part(segment.bytes, offset, segment.bytes.len())) {
+            let offset = to_usize(at.offset);
+            if offset > 0 && is_zero(clamped_slice(segment.bytes, offset, segment.bytes.len())) {
                 return Ok(());
             }
             let start = GroupStart {
@@ -255,15 +268,15 @@ impl Recovery {
                 records: offset,
                 chain: at.end.chain,
             };
-            let start = match self.opening(segment, at, start)? {
+            let start = match self.read_segment_header(segment, at, start)? {
                 Ok(start) => start,
                 Err(broken) => return self.drop_group(segment, start, broken),
             };
-            match group::read(segment, start) {
-                Ok(whole) => self.take(segment, at, start, whole)?,
+            match group::read_group(segment, start) {
+                Ok(whole) => self.add_group(segment, at, start, whole)?,
                 // This group was synced, since the log was truncated to begin here.
-                Err(broken) if self.is_first_left(at) => {
-                    return Err(segment.damage(broken.at, None, broken.problem));
+                Err(broken) if self.is_first_remaining_group(at) => {
+                    return Err(segment.damage_at(broken.at, None, broken.problem));
                 }
                 Err(broken) => return self.drop_group(segment, start, broken),
             }
@@ -271,7 +284,7 @@ impl Recovery {
     }
 
     /// Reads the segment's header, if the group begins with it.
-    fn opening(
+    fn read_segment_header(
         &self,
         segment: &Segment<'_>,
         at: &WritePosition,
@@ -280,12 +293,13 @@ impl Recovery {
         if start.at > 0 {
             return Ok(Ok(start));
         }
-        let sector = part(segment.bytes, 0, SECTOR_BYTES);
+        let sector = clamped_slice(segment.bytes, 0, SECTOR_BYTES);
         let header = match SegmentHeader::decode(sector) {
             Ok(header) => header,
             Err(problem) => return Ok(Err(BrokenGroup { at: 0, problem })),
         };
-        let compared = header.compare(&at.header(self.superblock.identity, header.boot));
+        let compared =
+            header.check_matches(&at.segment_header(self.superblock.identity, header.boot));
         compared.map_err(|problem| match &self.at {
             // The segment before lost whole groups from its end.
             Some(before) if header.before.lsn > before.end.lsn => LogDamage {
@@ -294,7 +308,7 @@ impl Recovery {
                 slot: None,
                 problem,
             },
-            Some(_) | None => segment.damage(0, None, problem),
+            Some(_) | None => segment.damage_at(0, None, problem),
         })?;
         Ok(Ok(GroupStart {
             records: SECTOR_BYTES,
@@ -309,15 +323,15 @@ impl Recovery {
         start: GroupStart,
         broken: BrokenGroup,
     ) -> Result<(), LogDamage> {
-        let damage = segment.damage(broken.at, None, broken.problem.clone());
-        let verdict = group::judge(segment, start, broken)?;
+        let damage = segment.damage_at(broken.at, None, broken.problem.clone());
+        let verdict = group::classify_broken_group(segment, start, broken)?;
         let end = round_up(written_end(segment.bytes, start.at), SECTOR_BYTES);
         self.dropped = Some(DroppedGroup {
             verdict,
             zero: ZeroRange {
                 segment: segment.number,
-                offset: u64_of(start.at),
-                len: u64_of(end.min(segment.bytes.len()) - start.at),
+                offset: to_u64(start.at),
+                len: to_u64(end.min(segment.bytes.len()) - start.at),
             },
             damage,
         });
@@ -325,38 +339,38 @@ impl Recovery {
     }
 
     /// Adds a whole group to what was recovered.
-    fn take(
+    fn add_group(
         &mut self,
         segment: &Segment<'_>,
         at: &mut WritePosition,
         start: GroupStart,
         whole: IntactGroup<'_>,
     ) -> Result<(), LogDamage> {
-        let wrong_seal = |what| Err(segment.damage(start.at, None, DamageKind::Seal(what)));
+        let wrong_seal = |what| Err(segment.damage_at(start.at, None, DamageKind::Seal(what)));
         if whole.seal.number != at.groups + 1 {
             return wrong_seal("its number is not the next");
         }
         if whole.seal.before_end != at.end
-            || (whole.seal.before != at.last && !self.is_first_left(at))
+            || (whole.seal.before != at.last && !self.is_first_remaining_group(at))
         {
             return wrong_seal("the group before it is not the one that it repeats");
         }
         for (offset, found) in &whole.records {
             let slot = Some(found.head.slot);
-            let damage = |problem| segment.damage(*offset, slot, problem);
+            let damage = |problem| segment.damage_at(*offset, slot, problem);
             self.check_promise(found).map_err(damage)?;
             let place = damage(DamageKind::Missing);
-            self.winners.see(found, place).map_err(damage)?;
+            self.winners.add_record(found, place).map_err(damage)?;
         }
         let span = GroupExtent {
             segment: segment.number,
-            offset: u64_of(start.records),
+            offset: to_u64(start.records),
             first: segment.lsn(start.records),
-            len: u64_of(whole.end - start.records),
+            len: to_u64(whole.end - start.records),
             chain: start.chain,
         };
         self.index.add(span, whole.seal.group.slots());
-        at.offset = u64_of(whole.end);
+        at.offset = to_u64(whole.end);
         at.end = GroupEnd {
             lsn: segment.lsn(whole.end),
             chain: whole.chain,
@@ -381,7 +395,7 @@ impl Recovery {
     /// Ends the reading, and returns the end of the log with what was recovered.
     pub fn finish(self) -> Result<LogTail, LogDamage> {
         let superblock = self.superblock;
-        let at = self.at.ok_or(missing(superblock.first_segment))?;
+        let at = self.at.ok_or(missing_segment(superblock.first_segment))?;
         let recovered = self.winners.finish(&superblock)?;
         let (identity, boot) = (superblock.identity, superblock.boot);
         Ok(LogTail {
@@ -398,12 +412,12 @@ impl Recovery {
     }
 }
 
-fn missing(segment: SegmentNo) -> LogDamage {
-    damage_of(segment, DamageKind::Missing)
+fn missing_segment(segment: SegmentNo) -> LogDamage {
+    segment_damage(segment, DamageKind::Missing)
 }
 
 /// Damage of a segment as a whole.
-fn damage_of(segment: SegmentNo, problem: DamageKind) -> LogDamage {
+fn segment_damage(segment: SegmentNo, problem: DamageKind) -> LogDamage {
     LogDamage {
         segment,
         offset: 0,

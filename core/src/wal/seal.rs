@@ -16,7 +16,7 @@
 //! The seal has its own check in addition to the chain, because the chain cannot be verified after
 //! a damaged record. The seal then tells which record is damaged.
 
-use super::bytes::{get_ballot, put_ballot, put_check, u32_of, u64_of, usize_of};
+use super::bytes::{get_ballot, put_ballot, put_checksum, to_u32, to_u64, to_usize};
 use super::damage::DamageKind;
 use super::record::{RecordHeader, RecordKind};
 use crate::base::hash::hash64;
@@ -42,7 +42,7 @@ pub(super) struct SealEntry {
 
 impl SealEntry {
     /// Describes a record. `payload` is without its padding.
-    pub(super) fn of(head: &RecordHeader, payload: &[u8]) -> Self {
+    pub(super) fn from_record(head: &RecordHeader, payload: &[u8]) -> Self {
         Self {
             back: head.back,
             len: head.len,
@@ -71,7 +71,7 @@ pub(super) struct GroupSummary {
 }
 
 impl GroupSummary {
-    fn bytes(&self) -> usize {
+    fn encoded_len(&self) -> usize {
         self.records.len() * RECORD_BYTES + self.zeros.len() * RUN_BYTES
     }
 
@@ -87,7 +87,7 @@ impl GroupSummary {
 
     /// Whether atom `index` of the group may be all zero.
     pub(super) fn allows_zero(&self, index: usize) -> bool {
-        let index = u64_of(index);
+        let index = to_u64(index);
         self.zeros.iter().any(|run| {
             let first = u64::from(run.first);
             (first..first + u64::from(run.count)).contains(&index)
@@ -97,7 +97,7 @@ impl GroupSummary {
     /// The slot of the record that covers offset `back` of the group.
     pub(super) fn slot_at(&self, back: usize) -> Option<Slot> {
         let mut from_the_end = self.records.iter().rev();
-        let record = from_the_end.find(|record| u64::from(record.back) <= u64_of(back))?;
+        let record = from_the_end.find(|record| u64::from(record.back) <= to_u64(back))?;
         (record.slot != Slot::default()).then_some(record.slot)
     }
 }
@@ -124,12 +124,12 @@ pub(super) struct Seal {
 /// `before`.
 pub(super) fn payload_bytes_max(records: usize, bytes: usize, before: &GroupSummary) -> usize {
     let runs = bytes / (2 * super::ATOM_BYTES) + 1;
-    FIXED_BYTES + records * RECORD_BYTES + runs * RUN_BYTES + before.bytes()
+    FIXED_BYTES + records * RECORD_BYTES + runs * RUN_BYTES + before.encoded_len()
 }
 
 impl Seal {
     pub(super) fn payload_bytes(&self) -> usize {
-        FIXED_BYTES + self.group.bytes() + self.before.bytes()
+        FIXED_BYTES + self.group.encoded_len() + self.before.encoded_len()
     }
 
     pub(super) fn encode(&self) -> Vec<u8> {
@@ -142,10 +142,10 @@ impl Seal {
         to.put_u64_le(self.before.start.get());
         to.put_u64_le(self.before_end.lsn.get());
         to.put_u32_le(self.before_end.chain);
-        to.put_u32_le(u32_of(self.group.records.len()));
-        to.put_u32_le(u32_of(self.before.records.len()));
-        to.put_u32_le(u32_of(self.group.zeros.len()));
-        to.put_u32_le(u32_of(self.before.zeros.len()));
+        to.put_u32_le(to_u32(self.group.records.len()));
+        to.put_u32_le(to_u32(self.before.records.len()));
+        to.put_u32_le(to_u32(self.group.zeros.len()));
+        to.put_u32_le(to_u32(self.before.zeros.len()));
         to.put_u32_le(0);
         put_summary(&mut to, &self.group);
         put_summary(&mut to, &self.before);
@@ -153,7 +153,7 @@ impl Seal {
             to.len() == self.payload_bytes(),
             "a seal is as long as it was reckoned"
         );
-        put_check(&mut to);
+        put_checksum(&mut to);
         to
     }
 
@@ -172,7 +172,7 @@ impl Seal {
             lsn: Lsn::new(head.get_u64_le()),
             chain: head.get_u32_le(),
         };
-        let mut count = || usize_of(head.get_u32_le());
+        let mut count = || to_usize(head.get_u32_le());
         let (records, before_records) = (count(), count());
         let (zeros, before_zeros, unused) = (count(), count(), count());
         let expected = (records.saturating_add(before_records))
@@ -216,7 +216,7 @@ fn get_summary(
     records: usize,
     zeros: usize,
 ) -> Result<GroupSummary, DamageKind> {
-    let records: Option<Vec<SealEntry>> = (0..records).map(|_| get_sealed(from)).collect();
+    let records: Option<Vec<SealEntry>> = (0..records).map(|_| get_seal_entry(from)).collect();
     let zeros = (0..zeros).map(|_| ZeroRun {
         first: from.get_u32_le(),
         count: from.get_u32_le(),
@@ -228,7 +228,7 @@ fn get_summary(
     })
 }
 
-fn get_sealed(from: &mut &[u8]) -> Option<SealEntry> {
+fn get_seal_entry(from: &mut &[u8]) -> Option<SealEntry> {
     let (back, len) = (from.get_u32_le(), from.get_u32_le());
     let kind = RecordKind::from_code(from.get_u8());
     from.advance(3);

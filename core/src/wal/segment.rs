@@ -11,7 +11,7 @@
 //! The same bytes are repeated at offset 2048. The rest of the sector is filled with 0x5a, so that
 //! no atom of it is all zero.
 
-use super::bytes::{get_identity, part, put_identity};
+use super::bytes::{clamped_slice, get_identity, put_identity};
 use super::damage::{DamageKind, check_field};
 use super::seal::{GroupEnd, GroupSummary};
 use super::writer::WritePosition;
@@ -43,7 +43,7 @@ pub(super) struct SegmentHeader {
 impl SegmentHeader {
     /// Encodes the whole sector.
     pub(super) fn encode(&self) -> Vec<u8> {
-        let copy = self.copy();
+        let copy = self.encode_copy();
         let mut sector = Vec::with_capacity(SECTOR_BYTES);
         for _ in 0..2 {
             sector.extend_from_slice(&copy);
@@ -53,7 +53,7 @@ impl SegmentHeader {
         sector
     }
 
-    fn copy(&self) -> Vec<u8> {
+    fn encode_copy(&self) -> Vec<u8> {
         let mut body = Vec::with_capacity(COPY_BYTES);
         put_identity(&mut body, &self.identity);
         body.put_u64_le(self.number.get());
@@ -77,15 +77,15 @@ impl SegmentHeader {
     /// Reads a segment's header from its first sector. Every byte of the sector must be right.
     pub(super) fn decode(sector: &[u8]) -> Result<Self, DamageKind> {
         let wrong = DamageKind::SegmentHeader;
-        let header = Self::decode_copy(part(sector, 0, COPY_BYTES))?;
-        if header.encode() != part(sector, 0, SECTOR_BYTES) {
+        let header = Self::decode_copy(clamped_slice(sector, 0, COPY_BYTES))?;
+        if header.encode() != clamped_slice(sector, 0, SECTOR_BYTES) {
             return Err(wrong("its second copy or its filling is not as written"));
         }
         Ok(header)
     }
 
     /// Checks that this is the header that belongs here.
-    pub(super) fn compare(&self, expected: &Self) -> Result<(), DamageKind> {
+    pub(super) fn check_matches(&self, expected: &Self) -> Result<(), DamageKind> {
         if self.identity != expected.identity {
             return Err(DamageKind::SegmentHeader("it belongs to another log"));
         }
@@ -102,7 +102,7 @@ impl SegmentHeader {
     /// The position at which the log continues with this segment after earlier ones were removed,
     /// as the header states it. The header must belong to this log, to segment `number` and to a
     /// segment of `segment_bytes`.
-    pub(super) fn believe(
+    pub(super) fn position_after_truncation(
         &self,
         identity: &LogIdentity,
         number: SegmentNo,
@@ -114,7 +114,7 @@ impl SegmentHeader {
             bytes: segment_bytes,
             ..*self
         };
-        self.compare(&own)?;
+        self.check_matches(&own)?;
         let countable = |count: u64| count < COUNTED_BELOW;
         let ends = self.before.lsn <= self.first && self.groups > 0;
         if !(ends && countable(self.first.get()) && countable(self.groups)) {

@@ -13,7 +13,7 @@
 //! The content of the chunks belongs to `machine`, and so does the hash over them. The file names
 //! the hash, and restoring a machine from the file compares it.
 
-use super::bytes::{crc_over, part, u32_of, u64_of, usize_of};
+use super::bytes::{clamped_slice, crc_over, to_u32, to_u64, to_usize};
 use super::damage::{WrongField, check_field};
 use crate::base::ids::{ClusterId, Slot, SnapshotId};
 use alloc::vec::Vec;
@@ -115,19 +115,23 @@ pub struct ChunkIndex {
 
 impl ChunkIndex {
     /// The number of chunks.
-    pub fn chunks(&self) -> u32 {
-        u32_of(self.places.len())
+    pub fn chunk_count(&self) -> u32 {
+        to_u32(self.places.len())
     }
 
     /// The position of a chunk. `None` if there is no such chunk.
-    pub fn place(&self, index: u32) -> Option<FileRange> {
-        self.places.get(usize_of(index)).copied()
+    pub fn chunk_range(&self, index: u32) -> Option<FileRange> {
+        self.places.get(to_usize(index)).copied()
     }
 
     /// The payload of chunk `index`, from the `bytes` that were read at its position. Fails if they
     /// were damaged since the file was written or opened.
-    pub fn payload<'b>(&self, index: u32, bytes: &'b [u8]) -> Result<&'b [u8], SnapshotDamage> {
-        let offset = self.place(index).map_or(0, |place| place.offset);
+    pub fn checked_payload<'b>(
+        &self,
+        index: u32,
+        bytes: &'b [u8],
+    ) -> Result<&'b [u8], SnapshotDamage> {
+        let offset = self.chunk_range(index).map_or(0, |place| place.offset);
         let damage = |problem| SnapshotDamage {
             id: self.id,
             offset,
@@ -152,12 +156,12 @@ struct PieceHeader {
 }
 
 impl PieceHeader {
-    fn of(kind: u32, number: u32, seed: u32, payload: &[u8]) -> Self {
+    fn new(kind: u32, number: u32, seed: u32, payload: &[u8]) -> Self {
         let head = Self {
             crc: 0,
             kind,
             number,
-            len: u32_of(payload.len()),
+            len: to_u32(payload.len()),
         };
         Self {
             crc: head.crc_with(seed, payload),
@@ -178,8 +182,8 @@ impl PieceHeader {
     fn decode(bytes: &[u8]) -> Result<Self, SnapshotProblem> {
         let Some(mut from) = bytes.get(..PIECE_HEAD_BYTES) else {
             return Err(SnapshotProblem::Length {
-                wanted: u64_of(PIECE_HEAD_BYTES),
-                room: u64_of(bytes.len()),
+                wanted: to_u64(PIECE_HEAD_BYTES),
+                room: to_u64(bytes.len()),
             });
         };
         Ok(Self {
@@ -206,7 +210,10 @@ impl PieceHeader {
     }
 
     fn crc_with(self, seed: u32, payload: &[u8]) -> u32 {
-        crc_over(seed, &[part(&self.encode(), 4, PIECE_HEAD_BYTES), payload])
+        crc_over(
+            seed,
+            &[clamped_slice(&self.encode(), 4, PIECE_HEAD_BYTES), payload],
+        )
     }
 }
 
@@ -233,7 +240,7 @@ impl SnapshotEncoder {
         let encoder = Self {
             slot,
             seed,
-            at: u64_of(HEADER_BYTES),
+            at: to_u64(HEADER_BYTES),
             places: Vec::new(),
         };
         (encoder, header)
@@ -246,22 +253,22 @@ impl SnapshotEncoder {
 
     /// The number of the next chunk.
     pub fn next_chunk(&self) -> u32 {
-        u32_of(self.places.len())
+        to_u32(self.places.len())
     }
 
     /// Adds the next chunk, and returns the bytes to write before its payload.
-    pub fn chunk(&mut self, payload: &[u8]) -> [u8; PIECE_HEAD_BYTES] {
+    pub fn add_chunk(&mut self, payload: &[u8]) -> [u8; PIECE_HEAD_BYTES] {
         assert!(
             payload.len() <= CHUNK_BYTES_MAX,
             "a chunk is not longer than a reader believes"
         );
-        let head = PieceHeader::of(CHUNK, self.next_chunk(), self.seed, payload);
+        let head = PieceHeader::new(CHUNK, self.next_chunk(), self.seed, payload);
         let bytes = PIECE_HEAD_BYTES + payload.len();
         self.places.push(FileRange {
             offset: self.at,
             bytes,
         });
-        self.at += u64_of(bytes);
+        self.at += to_u64(bytes);
         head.encode()
     }
 
@@ -269,8 +276,8 @@ impl SnapshotEncoder {
     pub fn finish(self, hash: u64) -> (Vec<u8>, ChunkIndex) {
         let mut payload = Vec::with_capacity(DONE_BYTES);
         payload.put_u64_le(hash);
-        payload.put_u64_le(self.at + u64_of(END_BYTES));
-        let head = PieceHeader::of(DONE, self.next_chunk(), self.seed, &payload);
+        payload.put_u64_le(self.at + to_u64(END_BYTES));
+        let head = PieceHeader::new(DONE, self.next_chunk(), self.seed, &payload);
         let mut bytes = Vec::from(head.encode());
         bytes.extend_from_slice(&payload);
         let contents = ChunkIndex {
@@ -295,13 +302,13 @@ fn header_body(cluster: ClusterId, slot: Slot) -> Vec<u8> {
 
 /// The number of chunks in the file of `id`, according to its last [`END_BYTES`]. The chunks
 /// themselves are not checked.
-pub fn chunks_at_end(
+pub fn read_chunk_count(
     cluster: ClusterId,
     id: SnapshotId,
     end: &[u8],
     file_bytes: u64,
 ) -> Result<u32, SnapshotDamage> {
-    let offset = file_bytes.saturating_sub(u64_of(END_BYTES));
+    let offset = file_bytes.saturating_sub(to_u64(END_BYTES));
     let damage = |problem| SnapshotDamage {
         id,
         offset,
@@ -314,20 +321,24 @@ pub fn chunks_at_end(
     let payload = end.get(PIECE_HEAD_BYTES..).unwrap_or_default();
     let seed = crc32fast::hash(&header_body(cluster, id.slot));
     head.check(seed, payload).map_err(damage)?;
-    end_is(id, file_bytes, payload).map_err(damage)?;
+    check_end_piece(id, file_bytes, payload).map_err(damage)?;
     Ok(head.number)
 }
 
 /// Checks what the last piece says about the whole file.
-fn end_is(id: SnapshotId, file_bytes: u64, mut payload: &[u8]) -> Result<(), SnapshotProblem> {
-    check_end_bytes(u64_of(payload.len()))?;
+fn check_end_piece(
+    id: SnapshotId,
+    file_bytes: u64,
+    mut payload: &[u8],
+) -> Result<(), SnapshotProblem> {
+    check_end_bytes(to_u64(payload.len()))?;
     check_field("the hash", id.hash, payload.get_u64_le())?;
     let found = payload.get_u64_le();
     Ok(check_field("the length of the file", file_bytes, found)?)
 }
 
 fn check_end_bytes(found: u64) -> Result<(), WrongField> {
-    check_field("the length of the end", u64_of(DONE_BYTES), found)
+    check_field("the length of the end", to_u64(DONE_BYTES), found)
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -371,13 +382,13 @@ impl SnapshotReader {
         matches!(self.state, ReadPhase::End) && self.at == self.file_bytes
     }
 
-    /// The number of bytes to pass to [`Self::take`] next, at most [`CHUNK_BYTES_MAX`].
-    pub fn wants(&self) -> Result<usize, SnapshotDamage> {
+    /// The number of bytes to pass to [`Self::feed`] next, at most [`CHUNK_BYTES_MAX`].
+    pub fn bytes_needed(&self) -> Result<usize, SnapshotDamage> {
         let room = self.file_bytes.saturating_sub(self.at);
         let wanted = match self.state {
             ReadPhase::Header => HEADER_BYTES,
             ReadPhase::Head => PIECE_HEAD_BYTES,
-            ReadPhase::Payload(head) => usize_of(head.len),
+            ReadPhase::Payload(head) => to_usize(head.len),
             ReadPhase::End => {
                 return Err(self.damage(SnapshotProblem::Field(WrongField {
                     what: "the length of the file",
@@ -386,10 +397,10 @@ impl SnapshotReader {
                 })));
             }
         };
-        let most = room.min(u64_of(CHUNK_BYTES_MAX));
-        if u64_of(wanted) > most {
+        let most = room.min(to_u64(CHUNK_BYTES_MAX));
+        if to_u64(wanted) > most {
             return Err(self.damage(SnapshotProblem::Length {
-                wanted: u64_of(wanted),
+                wanted: to_u64(wanted),
                 room: most,
             }));
         }
@@ -397,17 +408,17 @@ impl SnapshotReader {
     }
 
     /// Takes the bytes that it wanted. Returns a chunk's payload if they were one.
-    pub fn take<'b>(&mut self, bytes: &'b [u8]) -> Result<Option<&'b [u8]>, SnapshotDamage> {
+    pub fn feed<'b>(&mut self, bytes: &'b [u8]) -> Result<Option<&'b [u8]>, SnapshotDamage> {
         let chunk = match self.state {
-            ReadPhase::Header => self.header(bytes).map(|()| None),
+            ReadPhase::Header => self.read_file_header(bytes).map(|()| None),
             ReadPhase::Head => PieceHeader::decode(bytes)
-                .and_then(|head| self.head(head))
+                .and_then(|head| self.read_piece_header(head))
                 .map(|()| None),
-            ReadPhase::Payload(head) => self.payload(head, bytes),
+            ReadPhase::Payload(head) => self.read_payload(head, bytes),
             ReadPhase::End => Ok(None),
         };
         let chunk = chunk.map_err(|problem| self.damage(problem))?;
-        self.at += u64_of(bytes.len());
+        self.at += to_u64(bytes.len());
         Ok(chunk)
     }
 
@@ -431,19 +442,19 @@ impl SnapshotReader {
         };
         SnapshotDamage {
             id: self.id,
-            offset: self.at - u64_of(into_piece),
+            offset: self.at - to_u64(into_piece),
             problem,
         }
     }
 
-    fn header(&mut self, bytes: &[u8]) -> Result<(), SnapshotProblem> {
+    fn read_file_header(&mut self, bytes: &[u8]) -> Result<(), SnapshotProblem> {
         let Some((mut head, mut body)) = bytes
             .split_at_checked(16)
             .filter(|(_, body)| body.len() == HEADER_BYTES - 16)
         else {
             return Err(SnapshotProblem::Length {
-                wanted: u64_of(HEADER_BYTES),
-                room: u64_of(bytes.len()),
+                wanted: to_u64(HEADER_BYTES),
+                room: to_u64(bytes.len()),
             });
         };
         if !head.starts_with(&MAGIC) {
@@ -479,8 +490,8 @@ impl SnapshotReader {
         Ok(())
     }
 
-    fn head(&mut self, head: PieceHeader) -> Result<(), SnapshotProblem> {
-        let next = u32_of(self.places.len());
+    fn read_piece_header(&mut self, head: PieceHeader) -> Result<(), SnapshotProblem> {
+        let next = to_u32(self.places.len());
         match head.kind {
             CHUNK => head.check_number("the chunk's number", next)?,
             DONE => {
@@ -493,7 +504,7 @@ impl SnapshotReader {
         Ok(())
     }
 
-    fn payload<'b>(
+    fn read_payload<'b>(
         &mut self,
         head: PieceHeader,
         payload: &'b [u8],
@@ -501,13 +512,13 @@ impl SnapshotReader {
         head.check(self.seed, payload)?;
         if head.kind == CHUNK {
             self.places.push(FileRange {
-                offset: self.at - u64_of(PIECE_HEAD_BYTES),
+                offset: self.at - to_u64(PIECE_HEAD_BYTES),
                 bytes: PIECE_HEAD_BYTES + payload.len(),
             });
             self.state = ReadPhase::Head;
             return Ok(Some(payload));
         }
-        end_is(self.id, self.at + u64_of(payload.len()), payload)?;
+        check_end_piece(self.id, self.at + to_u64(payload.len()), payload)?;
         self.state = ReadPhase::End;
         Ok(None)
     }

@@ -24,7 +24,8 @@
 
 use super::LogIdentity;
 use super::bytes::{
-    get_ballot, get_identity, part, put_ballot, put_check, put_identity, u32_of, u64_of, usize_of,
+    clamped_slice, get_ballot, get_identity, put_ballot, put_checksum, put_identity, to_u32,
+    to_u64, to_usize,
 };
 use crate::base::hash::hash64;
 use crate::base::ids::{Ballot, Boot, SegmentNo, Slot};
@@ -175,13 +176,13 @@ impl PendingSuperblock {
     }
 
     /// Confirms that all writes were done and synced.
-    pub fn done(self) -> DurableSuperblock {
+    pub fn confirm_durable(self) -> DurableSuperblock {
         DurableSuperblock { now: self.next }
     }
 
     /// The change to `next`, preceded by `writes`.
-    fn after(mut writes: Vec<CopyWrite>, next: Superblock) -> Self {
-        writes.extend((0..COPIES).map(|copy| next.write(copy)));
+    fn with_prior_writes(mut writes: Vec<CopyWrite>, next: Superblock) -> Self {
+        writes.extend((0..COPIES).map(|copy| next.copy_write(copy)));
         Self { next, writes }
     }
 }
@@ -198,29 +199,29 @@ impl DurableSuperblock {
         assert!(ballot >= self.now.promised, "a promise never goes back");
         if let Some(next) = &membership {
             assert!(
-                ballot == Ballot::opening(next.epoch()) && ballot > self.now.promised,
+                ballot == Ballot::epoch_floor(next.epoch()) && ballot > self.now.promised,
                 "an epoch begins below all of its ballots, and above those of before"
             );
         }
         let next = Superblock {
             promised: ballot,
             membership: membership.or_else(|| self.now.membership.clone()),
-            ..self.now.child()
+            ..self.now.next_version()
         };
-        PendingSuperblock::after(Vec::new(), next)
+        PendingSuperblock::with_prior_writes(Vec::new(), next)
     }
 
     /// Stores `level`. Programs that do not know it refuse the superblock from then on.
     pub fn store_level(self, level: Level) -> PendingSuperblock {
         assert!(
-            level.is_stored() && level >= self.now.level,
+            level.needs_storing() && level >= self.now.level,
             "a stored level never goes back"
         );
         let next = Superblock {
             level,
-            ..self.now.child()
+            ..self.now.next_version()
         };
-        PendingSuperblock::after(Vec::new(), next)
+        PendingSuperblock::with_prior_writes(Vec::new(), next)
     }
 
     /// Moves the beginning of the log to `first_segment`. The snapshot of slot `snapshot` must be
@@ -234,21 +235,21 @@ impl DurableSuperblock {
         let next = Superblock {
             first_segment,
             snapshot,
-            ..self.now.child()
+            ..self.now.next_version()
         };
-        PendingSuperblock::after(Vec::new(), next)
+        PendingSuperblock::with_prior_writes(Vec::new(), next)
     }
 }
 
-/// Like [`format_at`], without a stored level.
+/// Like [`format_with_level`], without a stored level.
 pub fn format(identity: LogIdentity, config: Bytes) -> PendingSuperblock {
-    format_at(Level::FIRST, identity, config)
+    format_with_level(Level::FIRST, identity, config)
 }
 
 /// Creates the first superblock of a new data directory. Its file must hold [`FILE_BYTES`] zeros.
-pub fn format_at(level: Level, identity: LogIdentity, config: Bytes) -> PendingSuperblock {
+pub fn format_with_level(level: Level, identity: LogIdentity, config: Bytes) -> PendingSuperblock {
     assert!(
-        level == Level::FIRST || level.is_stored(),
+        level == Level::FIRST || level.needs_storing(),
         "a superblock has no level, or one that is stored"
     );
     let first = Superblock {
@@ -263,7 +264,7 @@ pub fn format_at(level: Level, identity: LogIdentity, config: Bytes) -> PendingS
         membership: None,
         level,
     };
-    PendingSuperblock::after(Vec::new(), first)
+    PendingSuperblock::with_prior_writes(Vec::new(), first)
 }
 
 /// Opens the superblock from its four copies and starts a new boot at this time of the wall clock
@@ -277,21 +278,21 @@ pub fn open(
         read.push(Superblock::decode(copy, index)?);
     }
     let whole: Vec<&Superblock> = read.iter().flatten().collect();
-    let agreed = agreed(&whole)?;
+    let agreed = choose_agreed_version(&whole)?;
     // Copies that differ are repaired first, so that the agreed version never stands in fewer
     // copies than before.
     let strays = read.iter().enumerate();
     let strays = strays.filter(|(_, copy)| copy.as_ref() != Some(agreed));
-    let repairs = strays.map(|(index, _)| agreed.write(index)).collect();
+    let repairs = strays.map(|(index, _)| agreed.copy_write(index)).collect();
     let next = Superblock {
         boot: agreed.boot.next_at(since_1970),
-        ..agreed.child()
+        ..agreed.next_version()
     };
-    Ok(PendingSuperblock::after(repairs, next))
+    Ok(PendingSuperblock::with_prior_writes(repairs, next))
 }
 
 /// The version that the server continues from.
-fn agreed<'s>(whole: &[&'s Superblock]) -> Result<&'s Superblock, SuperblockError> {
+fn choose_agreed_version<'s>(whole: &[&'s Superblock]) -> Result<&'s Superblock, SuperblockError> {
     let agree = |one: &Superblock| whole.iter().filter(|other| **other == one).count();
     let quorums = whole.iter().filter(|one| agree(one) >= QUORUM);
     let agreed = quorums
@@ -315,7 +316,7 @@ fn agreed<'s>(whole: &[&'s Superblock]) -> Result<&'s Superblock, SuperblockErro
         } else {
             (agreed, other)
         };
-        if newer.sequence == older.sequence + 1 && newer.parent != older.name() {
+        if newer.sequence == older.sequence + 1 && newer.parent != older.version_hash() {
             return Err(SuperblockError::ParentUnknown {
                 sequence: newer.sequence,
             });
@@ -325,22 +326,22 @@ fn agreed<'s>(whole: &[&'s Superblock]) -> Result<&'s Superblock, SuperblockErro
 }
 
 impl Superblock {
-    fn child(&self) -> Self {
+    fn next_version(&self) -> Self {
         Self {
             sequence: self.sequence + 1,
-            parent: self.name(),
+            parent: self.version_hash(),
             ..self.clone()
         }
     }
 
     /// The hash that names this version. It is the same in all copies.
-    fn name(&self) -> u64 {
-        hash64(part(&self.encode(0), NAMED_FROM, COPY_BYTES))
+    fn version_hash(&self) -> u64 {
+        hash64(clamped_slice(&self.encode(0), NAMED_FROM, COPY_BYTES))
     }
 
-    fn write(&self, copy: usize) -> CopyWrite {
+    fn copy_write(&self, copy: usize) -> CopyWrite {
         CopyWrite {
-            offset: u64_of(copy) * COPY_STRIDE,
+            offset: to_u64(copy) * COPY_STRIDE,
             bytes: Bytes::from(self.encode(copy)),
         }
     }
@@ -353,12 +354,12 @@ impl Superblock {
         let mut to = Vec::with_capacity(COPY_BYTES);
         to.put_u64_le(0);
         to.put_slice(&MAGIC);
-        to.put_u64_le(u64_of(copy));
-        to.put_u32_le(match self.level.is_stored() {
+        to.put_u64_le(to_u64(copy));
+        to.put_u32_le(match self.level.needs_storing() {
             true => VERSION,
             false => VERSION_WITHOUT_LEVEL,
         });
-        to.put_u32_le(u32_of(self.config.len()));
+        to.put_u32_le(to_u32(self.config.len()));
         to.put_u64_le(self.sequence);
         to.put_u64_le(self.parent);
         put_identity(&mut to, &self.identity);
@@ -376,11 +377,11 @@ impl Superblock {
         );
         to.put_u16_le(u16::try_from(membership.len()).unwrap_or(u16::MAX));
         to.put_slice(&membership);
-        if self.level.is_stored() {
+        if self.level.needs_storing() {
             to.put_u16_le(self.level.get());
         }
         to.resize(COPY_BYTES, 0);
-        put_check(&mut to);
+        put_checksum(&mut to);
         to
     }
 
@@ -392,17 +393,17 @@ impl Superblock {
         else {
             return Ok(None);
         };
-        let whole = head.get_u64_le() == hash64(part(bytes, 8, COPY_BYTES));
+        let whole = head.get_u64_le() == hash64(clamped_slice(bytes, 8, COPY_BYTES));
         let ours = head.starts_with(&MAGIC);
         head.advance(MAGIC.len());
-        if !whole || !ours || head.get_u64_le() != u64_of(copy) {
+        if !whole || !ours || head.get_u64_le() != to_u64(copy) {
             return Ok(None);
         }
         let version = head.get_u32_le();
         if !(VERSION_WITHOUT_LEVEL..=VERSION).contains(&version) {
             return Err(SuperblockError::Version { found: version });
         }
-        let config_bytes = usize_of(head.get_u32_le());
+        let config_bytes = to_usize(head.get_u32_le());
         let (config, mut rest) = rest.split_at(config_bytes.min(rest.len()));
         let membership = take_membership(&mut rest)?;
         let level = match version {
@@ -421,12 +422,12 @@ impl Superblock {
             membership,
             level,
         };
-        Ok(Some(read).filter(Self::is_countable))
+        Ok(Some(read).filter(Self::has_valid_counters))
     }
 
     /// Whether each counter has a next number. No server ever counts that far, so a copy with such
     /// a counter was not written by Tenure, whatever its checksum says.
-    fn is_countable(&self) -> bool {
+    fn has_valid_counters(&self) -> bool {
         let counters = [
             self.sequence,
             self.boot.get(),
@@ -451,7 +452,7 @@ fn take_membership(rest: &mut &[u8]) -> Result<Option<Membership>, SuperblockErr
 
 fn take_level(rest: &mut &[u8]) -> Result<Level, SuperblockError> {
     let found = rest.try_get_u16_le().unwrap_or_default();
-    let level = Level::new(found).filter(|level| level.is_stored());
+    let level = Level::new(found).filter(|level| level.needs_storing());
     level.ok_or(SuperblockError::Level { found })
 }
 

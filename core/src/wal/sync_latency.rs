@@ -10,7 +10,7 @@ const SLOW: Duration = Duration::from_micros(200);
 /// A slow disk counts as fast again below this. The gap avoids frequent changes.
 const FAST: Duration = Duration::from_micros(140);
 /// How many syncs are considered.
-const RECENT: usize = 128;
+const SAMPLE_COUNT: usize = 128;
 
 /// The durations of the last syncs.
 #[derive(Debug, Default)]
@@ -27,12 +27,12 @@ impl SlowSyncDetector {
     }
 
     /// Notes how long a sync took.
-    pub fn note(&mut self, duration: Duration) {
+    pub fn record_sync(&mut self, duration: Duration) {
         match self.durations.get_mut(self.next) {
             Some(oldest) => *oldest = duration,
             None => self.durations.push(duration),
         }
-        self.next = (self.next + 1) % RECENT;
+        self.next = (self.next + 1) % SAMPLE_COUNT;
         // The first few decide at once, so that a slow disk does not delay 128 groups.
         let due = self.next.is_multiple_of(32) || self.durations.len() <= 4;
         if due {

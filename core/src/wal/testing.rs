@@ -50,13 +50,15 @@ pub(super) fn accepted(round: u64, slot: u64, entry: Entry) -> Record {
 }
 
 /// A superblock that promised ballot 99.
-pub(super) fn durable() -> DurableSuperblock {
+pub(super) fn durable_superblock() -> DurableSuperblock {
     let made = superblock::format(identity(), Bytes::new());
-    made.done().promise(ballot(99), None).done()
+    made.confirm_durable()
+        .promise(ballot(99), None)
+        .confirm_durable()
 }
 
 pub(super) fn superblock() -> Superblock {
-    let mut made = durable().superblock().clone();
+    let mut made = durable_superblock().superblock().clone();
     made.boot = Boot::new(4);
     made
 }
@@ -73,7 +75,7 @@ impl DiskImage {
     }
 
     pub(super) fn segment(&mut self, number: SegmentNo) -> &mut Vec<u8> {
-        let bytes = SIZES.of(number) as usize;
+        let bytes = SIZES.segment_bytes(number) as usize;
         self.0.entry(number).or_insert_with(|| vec![0; bytes])
     }
 
@@ -99,7 +101,7 @@ impl DiskImage {
 
     pub(super) fn recover_with(&self, superblock: &Superblock) -> Result<LogTail, LogDamage> {
         let none = Slot::new(0);
-        let floor = SnapshotFloor::of(superblock, none, none).unwrap();
+        let floor = SnapshotFloor::from_snapshots(superblock, none, none).unwrap();
         self.recover_above(superblock, floor)
     }
 
@@ -114,15 +116,15 @@ impl DiskImage {
                 continue;
             }
             if *number != recovery.next_segment() {
-                return Err(recovery.hole(recovery.next_segment()));
+                return Err(recovery.missing_segment_damage(recovery.next_segment()));
             }
-            recovery.segment(*number, bytes)?;
+            recovery.read_segment(*number, bytes)?;
         }
         recovery.finish()
     }
 
     /// Does to the image what a server does after recovery.
-    pub(super) fn settle(&mut self, tail: &LogTail) {
+    pub(super) fn apply_recovery(&mut self, tail: &LogTail) {
         if let Some(zero) = tail.zero {
             let from = zero.offset as usize;
             self.segment(zero.segment)[from..from + zero.len as usize].fill(0);
@@ -132,7 +134,7 @@ impl DiskImage {
 
 /// A fresh log's writer.
 pub(super) fn writer() -> LogWriter {
-    DiskImage::fresh().recover().unwrap().done().1
+    DiskImage::fresh().recover().unwrap().confirm_durable().1
 }
 
 /// The meaning of the records, computed in the simplest way.
@@ -151,7 +153,7 @@ impl LogModel {
     }
 
     /// The highest slot of any record.
-    pub(super) fn top(&self) -> u64 {
+    pub(super) fn highest_slot(&self) -> u64 {
         let slots = self.records.iter().map(|record| match record {
             Record::Accepted { slot, .. } | Record::Decided { slot, .. } => slot.get(),
             Record::DecidedHint { upto } => upto.get(),
@@ -160,7 +162,7 @@ impl LogModel {
     }
 
     /// The best value of a slot, with its ballot.
-    pub(super) fn best(&self, slot: Slot) -> Option<(Option<Ballot>, &Entry)> {
+    pub(super) fn best_value(&self, slot: Slot) -> Option<(Option<Ballot>, &Entry)> {
         let values = self.records.iter().filter_map(|record| match record {
             Record::Accepted {
                 ballot,
@@ -179,7 +181,7 @@ impl LogModel {
         let from = self.decided().next();
         let slots = (from.get()..from.get() + 200).map(Slot::new);
         let found = slots.filter_map(|slot| {
-            let (ballot, entry) = self.best(slot)?;
+            let (ballot, entry) = self.best_value(slot)?;
             Some(RecoveredEntry {
                 slot,
                 ballot,
@@ -226,23 +228,23 @@ impl WrittenLog {
 
     pub(super) fn sync(&mut self) {
         if let Some(group) = self.writer.seal() {
-            self.keep(group);
+            self.store_group(group);
         }
     }
 
-    pub(super) fn trail(&mut self) {
+    pub(super) fn write_trailing_seal(&mut self) {
         if let Some(group) = self.writer.trailing_seal() {
-            self.keep(group);
+            self.store_group(group);
         }
     }
 
     /// The last record's number.
-    pub(super) const fn number(&self) -> RecordNo {
+    pub(super) const fn last_record_number(&self) -> RecordNo {
         self.number
     }
 
     /// Makes the next record the one after `number`.
-    pub(super) const fn go_on(&mut self, number: RecordNo) {
+    pub(super) const fn continue_after(&mut self, number: RecordNo) {
         self.number = number;
     }
 
@@ -253,7 +255,7 @@ impl WrittenLog {
         found.map(|(_, slots)| slots.clone()).unwrap_or_default()
     }
 
-    fn keep(&mut self, group: WriteGroup) {
+    fn store_group(&mut self, group: WriteGroup) {
         self.image.store(&group);
         let slots = self.gathered.iter().filter_map(|record| match record {
             Record::Accepted { slot, .. } | Record::Decided { slot, .. } => Some(*slot),
@@ -265,7 +267,7 @@ impl WrittenLog {
     }
 
     /// The log as it was before its last group, and that group.
-    pub(super) fn before_last(&self, records: usize) -> (DiskImage, LogModel, WriteGroup) {
+    pub(super) fn split_last_group(&self, records: usize) -> (DiskImage, LogModel, WriteGroup) {
         let mut image = DiskImage::fresh();
         let (last, others) = self.groups.split_last().unwrap();
         others.iter().for_each(|group| image.store(group));
@@ -276,8 +278,8 @@ impl WrittenLog {
 }
 
 /// Whether a recovered log matches the model.
-pub(super) fn agrees(tail: LogTail, model: &LogModel) -> bool {
-    let (recovered, _) = tail.done();
+pub(super) fn matches_model(tail: LogTail, model: &LogModel) -> bool {
+    let (recovered, _) = tail.confirm_durable();
     recovered.decided == model.decided() && recovered.accepted == model.accepted()
 }
 

@@ -6,7 +6,7 @@ mod truncated;
 use super::damage::DamageKind;
 use super::recovery::TailVerdict;
 use super::testing::{
-    DiskImage, LogModel, WrittenLog, accepted, agrees, ballot, entry, superblock,
+    DiskImage, LogModel, WrittenLog, accepted, ballot, entry, matches_model, superblock,
 };
 use super::{ATOM_BYTES, SECTOR_BYTES};
 use crate::base::ids::{RecordNo, Seed, SegmentNo, Slot};
@@ -67,7 +67,7 @@ fn random_log(rng: &mut Rng) -> (WrittenLog, usize) {
         last = log.gathered.len();
         log.sync();
         if rng.below(3) == 0 {
-            log.trail();
+            log.write_trailing_seal();
             last = 0;
         }
     }
@@ -81,12 +81,12 @@ fn what_was_synced_is_recovered() {
         let (log, _) = random_log(&mut rng);
         let tail = log.image.recover().unwrap();
         assert_eq!(tail.verdict, TailVerdict::Clean, "round {round}");
-        assert!(agrees(tail, &log.model), "round {round}");
+        assert!(matches_model(tail, &log.model), "round {round}");
     }
 }
 
 /// Recovers an image in which some atoms of `group` were not stored, and continues from there.
-fn crash(
+fn crash_and_recover(
     image: &DiskImage,
     model: &LogModel,
     group: &super::writer::WriteGroup,
@@ -114,8 +114,8 @@ fn crash(
         tail.verdict
     );
     let expected = if differs { model } else { whole };
-    torn.settle(&tail);
-    let (recovered, mut writer) = tail.done();
+    torn.apply_recovery(&tail);
+    let (recovered, mut writer) = tail.confirm_durable();
     assert_eq!(recovered.decided, expected.decided(), "lost {lost:?}");
     assert_eq!(recovered.accepted, expected.accepted(), "lost {lost:?}");
     // The log continues at the point where it was cut off.
@@ -125,7 +125,10 @@ fn crash(
     more.records.push(record);
     torn.store(&writer.seal().unwrap());
     torn.store(&writer.trailing_seal().unwrap());
-    assert!(agrees(torn.recover().unwrap(), &more), "lost {lost:?}");
+    assert!(
+        matches_model(torn.recover().unwrap(), &more),
+        "lost {lost:?}"
+    );
 }
 
 #[test]
@@ -133,7 +136,7 @@ fn a_group_that_was_not_synced_is_there_whole_or_not_at_all() {
     let mut rng = Rng::new(Seed::new(2));
     for _ in 0..12 {
         let (log, records) = random_log(&mut rng);
-        let (image, model, group) = log.before_last(records);
+        let (image, model, group) = log.split_last_group(records);
         let atoms = group.bytes.len() / ATOM_BYTES;
         let mut images: Vec<Vec<usize>> = (0..atoms).map(|atom| Vec::from([atom])).collect();
         images.extend((0..=atoms).map(|cut| (cut..atoms).collect()));
@@ -144,7 +147,7 @@ fn a_group_that_was_not_synced_is_there_whole_or_not_at_all() {
             images.push((0..atoms).filter(chosen).collect());
         }
         for lost in &images {
-            crash(&image, &model, &group, &log.model, lost);
+            crash_and_recover(&image, &model, &group, &log.model, lost);
         }
     }
 }
@@ -157,11 +160,11 @@ fn every_image_of_one_sector_is_recovered() {
     log.append(accepted(1, 2, entry(2, 0, 1500)));
     log.append(accepted(2, 1, entry(3, 8, 60)));
     log.sync();
-    let (image, model, group) = log.before_last(2);
+    let (image, model, group) = log.split_last_group(2);
     assert_eq!(group.bytes.len(), SECTOR_BYTES);
     for mask in 0..256_usize {
         let lost: Vec<usize> = (0..8).filter(|atom| mask >> atom & 1 == 1).collect();
-        crash(&image, &model, &group, &log.model, &lost);
+        crash_and_recover(&image, &model, &group, &log.model, &lost);
     }
 }
 
@@ -170,14 +173,14 @@ fn every_image_of_a_segments_first_group_is_recovered() {
     let mut log = WrittenLog::new();
     log.append(accepted(1, 1, entry(1, 0, 1200)));
     log.sync();
-    let (image, model, group) = log.before_last(1);
+    let (image, model, group) = log.split_last_group(1);
     assert_eq!((group.offset, group.bytes.len()), (0, 2 * SECTOR_BYTES));
     for mask in 0..1 << 16 {
         if mask % 211 != 0 {
             continue;
         }
         let lost: Vec<usize> = (0..16).filter(|atom| mask >> atom & 1 == 1).collect();
-        crash(&image, &model, &group, &log.model, &lost);
+        crash_and_recover(&image, &model, &group, &log.model, &lost);
     }
 }
 
@@ -190,7 +193,7 @@ fn a_group_whose_stores_were_cut_off_is_dropped() {
     log.sync();
     log.append(accepted(1, 2, entry(2, 9, 3000)));
     log.sync();
-    let (image, model, group) = log.before_last(1);
+    let (image, model, group) = log.split_last_group(1);
     let mut cut_off = group.bytes.to_vec();
     cut_off[..8].fill(0);
     for len in (8..=cut_off.len()).step_by(11) {
@@ -200,7 +203,7 @@ fn a_group_whose_stores_were_cut_off_is_dropped() {
         let tail = torn
             .recover()
             .unwrap_or_else(|damage| panic!("after {len} bytes: {damage}"));
-        assert!(agrees(tail, &model), "after {len} bytes");
+        assert!(matches_model(tail, &model), "after {len} bytes");
     }
 }
 
@@ -244,7 +247,7 @@ fn a_flipped_bit_in_any_synced_group_is_refused() {
     log.append(accepted(2, 3, entry(3, 0, 3000)));
     log.sync();
     flip_everywhere(&log, 31);
-    log.trail();
+    log.write_trailing_seal();
     flip_everywhere(&log, 31);
 }
 
@@ -264,7 +267,7 @@ fn the_slot_of_a_damaged_record_is_named() {
     log.append(accepted(1, 1, entry(1, 9, 100)));
     log.append(accepted(1, 2, entry(2, 9, 100)));
     log.sync();
-    log.trail();
+    log.write_trailing_seal();
     let group = log.groups[0].clone();
     let second = SECTOR_BYTES + 80 + 120 + 4;
     // The header, whose slot is then only known from the seal, and the payload.
@@ -289,7 +292,7 @@ fn an_acknowledged_group_that_was_lost_is_missed() {
         log.append(accepted(1, slot, entry(slot, 9, 100)));
         log.sync();
     }
-    log.trail();
+    log.write_trailing_seal();
     let lost = &log.groups[1];
     let at = lost.offset as usize;
     log.image.segment(lost.segment)[at..at + lost.bytes.len()].fill(0);
@@ -323,7 +326,7 @@ fn a_group_with_anything_after_it_was_synced() {
     log.sync();
     log.append(accepted(1, 2, entry(2, 9, 3000)));
     log.sync();
-    let (mut image, _, torn) = log.before_last(1);
+    let (mut image, _, torn) = log.split_last_group(1);
     image.store_atoms(&torn, |atom| atom == 3);
     let hurt = &log.groups[0];
     let at = hurt.offset as usize + SECTOR_BYTES + ATOM_BYTES;
@@ -415,7 +418,7 @@ fn the_highest_ballot_wins_and_never_the_last_record() {
     log.append(accepted(5, 1, entry(5, 1, 10)));
     log.append(accepted(2, 1, entry(2, 1, 10)));
     log.sync();
-    let (recovered, _) = log.image.recover().unwrap().done();
+    let (recovered, _) = log.image.recover().unwrap().confirm_durable();
     assert_eq!(recovered.accepted[0].ballot, Some(ballot(5)));
     log.append(Record::Decided {
         slot: Slot::new(1),
@@ -423,7 +426,7 @@ fn the_highest_ballot_wins_and_never_the_last_record() {
     });
     log.append(accepted(9, 1, entry(2, 1, 10)));
     log.sync();
-    let (recovered, _) = log.image.recover().unwrap().done();
+    let (recovered, _) = log.image.recover().unwrap().confirm_durable();
     assert_eq!(recovered.accepted[0].ballot, None);
     assert_eq!(recovered.accepted[0].entry, entry(2, 1, 10));
 }
@@ -442,7 +445,7 @@ fn the_log_names_the_latest_leader_start_also_below_what_is_decided() {
     log.append(accepted(3, 3, entry(3, 1, 10)));
     log.append(Record::DecidedHint { upto: Slot::new(2) });
     log.sync();
-    let (recovered, _) = log.image.recover().unwrap().done();
+    let (recovered, _) = log.image.recover().unwrap().confirm_durable();
     assert_eq!(recovered.decided, Slot::new(2));
     let (ballot, slot) = (ballot(2), Slot::new(2));
     assert_eq!(recovered.started, LeadershipStart { ballot, slot });
@@ -461,7 +464,7 @@ fn the_log_names_the_last_followed_leader_also_below_what_is_decided() {
         entry: entry(7, 3, 10),
     });
     log.sync();
-    let (recovered, _) = log.image.recover().unwrap().done();
+    let (recovered, _) = log.image.recover().unwrap().confirm_durable();
     assert_eq!(recovered.decided, Slot::new(2));
     assert_eq!(recovered.followed, Some(ballot(4)));
 }
@@ -479,7 +482,7 @@ fn the_log_says_how_much_of_it_is_to_be_applied() {
         let lens = entries.iter().map(|entry| entry.bytes().len());
         lens.sum::<usize>().try_into().unwrap()
     };
-    let (recovered, _) = log.image.recover().unwrap().done();
+    let (recovered, _) = log.image.recover().unwrap().confirm_durable();
     assert_eq!(recovered.bytes, bytes(&entries));
 }
 

@@ -1,6 +1,6 @@
 //! Gathers records into groups. One sync makes a group durable.
 
-use super::bytes::{crc_over, is_zero, part, round_up, u32_of, u64_of, usize_of};
+use super::bytes::{clamped_slice, crc_over, is_zero, round_up, to_u32, to_u64, to_usize};
 use super::end_marker::LogEnd;
 use super::index::{GroupExtent, SlotIndex};
 use super::record::{HEAD_BYTES, RecordHeader, RecordKind, record_bytes};
@@ -21,7 +21,7 @@ pub struct WriteGroup {
     /// The offset in the segment, a multiple of [`SECTOR_BYTES`].
     pub offset: u64,
     /// The bytes to store. Their length is a multiple of [`SECTOR_BYTES`]. The first eight must be
-    /// stored last (see [`WriteGroup::halves`]).
+    /// stored last (see [`WriteGroup::split_first_word`]).
     pub bytes: Bytes,
     /// The last record that is durable once the group is synced.
     pub through: RecordNo,
@@ -29,7 +29,7 @@ pub struct WriteGroup {
 
 impl WriteGroup {
     /// The first eight bytes, and the rest. The rest is stored first.
-    pub fn halves(&self) -> ([u8; 8], &[u8]) {
+    pub fn split_first_word(&self) -> ([u8; 8], &[u8]) {
         let halves = self.bytes.split_first_chunk();
         let (first, others) = halves.expect("a group has at least one sector");
         (*first, others)
@@ -71,10 +71,14 @@ pub(super) struct WritePosition {
 
 impl WritePosition {
     /// The position at which an empty log begins.
-    pub(super) fn fresh(identity: &LogIdentity, segment: SegmentNo, segment_bytes: u64) -> Self {
+    pub(super) fn empty_log(
+        identity: &LogIdentity,
+        segment: SegmentNo,
+        segment_bytes: u64,
+    ) -> Self {
         let end = GroupEnd {
             lsn: Lsn::new(0),
-            chain: identity.seed(SegmentNo::new(0)),
+            chain: identity.checksum_seed(SegmentNo::new(0)),
         };
         Self {
             segment,
@@ -88,7 +92,7 @@ impl WritePosition {
     }
 
     /// The header of the segment that begins at this position.
-    pub(super) const fn header(&self, identity: LogIdentity, boot: Boot) -> SegmentHeader {
+    pub(super) const fn segment_header(&self, identity: LogIdentity, boot: Boot) -> SegmentHeader {
         SegmentHeader {
             identity,
             number: self.segment,
@@ -132,7 +136,7 @@ impl LogWriter {
             sizes,
             at,
             through: RecordNo::default(),
-            gathered: empty_group(),
+            gathered: new_group_buffer(),
             heads: Vec::new(),
             index,
             opened: false,
@@ -141,13 +145,13 @@ impl LogWriter {
 
     /// Adds a record. `number` is one more than that of the previous record in this boot.
     pub fn append(&mut self, number: RecordNo, record: &Record) -> Result<(), AppendError> {
-        let (head, payload) = Self::head_of(record);
+        let (head, payload) = Self::header_and_payload(record);
         let bytes = self.gathered.len() - SECTOR_BYTES + record_bytes(payload.len());
         if !self.fits(bytes, self.heads.len() + 1) {
             return Err(if self.heads.is_empty() {
                 AppendError::TooLarge {
                     bytes: payload.len(),
-                    segment_bytes: self.room_max(),
+                    segment_bytes: self.largest_group_bytes(),
                 }
             } else {
                 AppendError::Full
@@ -164,7 +168,7 @@ impl LogWriter {
 
     /// Closes the group, and returns the bytes to store and sync. `None` if there are no records.
     pub fn seal(&mut self) -> Option<WriteGroup> {
-        (!self.heads.is_empty()).then(|| self.close())
+        (!self.heads.is_empty()).then(|| self.close_group())
     }
 
     /// Makes an empty group, so that a group with records is never the last thing in the log (rule
@@ -172,11 +176,11 @@ impl LogWriter {
     /// group, and once at every start. `None` if the log already ends with one, or if records wait
     /// for a seal.
     pub fn trailing_seal(&mut self) -> Option<WriteGroup> {
-        (self.heads.is_empty() && self.wants_trailing_seal()).then(|| self.close())
+        (self.heads.is_empty() && self.needs_trailing_seal()).then(|| self.close_group())
     }
 
     /// Whether a trailing seal is due, because the last group has records or the log is empty.
-    pub fn wants_trailing_seal(&self) -> bool {
+    pub fn needs_trailing_seal(&self) -> bool {
         self.at.groups == 0 || !self.at.last.records.is_empty()
     }
 
@@ -192,11 +196,11 @@ impl LogWriter {
 
     /// The first segment to keep if entries up to slot `upto` are no longer needed. No earlier
     /// segment has an entry above `upto`, and the returned one is synced with its header.
-    pub fn first_needed(&self, upto: Slot) -> SegmentNo {
+    pub fn first_needed_segment(&self, upto: Slot) -> SegmentNo {
         let last = self.at.segment;
         // Groups before the last one are synced; so the segment is safe once it has two.
         let end = if self.opened { last.before() } else { last };
-        self.index.first_above(upto, end)
+        self.index.first_segment_above(upto, end)
     }
 
     /// Removes the segments before `first` from the index, because their files are gone.
@@ -224,11 +228,11 @@ impl LogWriter {
     /// The number and the size of the segment after the current one.
     pub fn next_segment(&self) -> (SegmentNo, u64) {
         let number = self.at.segment.next();
-        (number, self.sizes.of(number))
+        (number, self.sizes.segment_bytes(number))
     }
 
     /// The free bytes in the current segment. A group up to this size needs no new one.
-    pub fn room(&self) -> u64 {
+    pub fn free_bytes(&self) -> u64 {
         self.at.segment_bytes - self.at.offset
     }
 
@@ -237,14 +241,14 @@ impl LogWriter {
     pub fn may_need_next_segment(&self, more: usize) -> bool {
         let bytes = self.gathered.len() - SECTOR_BYTES + record_bytes(more);
         let group = self.group_bytes_max(bytes, self.heads.len() + 1);
-        self.at.offset > 0 && u64_of(group) > self.room()
+        self.at.offset > 0 && to_u64(group) > self.free_bytes()
     }
 
-    fn head_of(record: &Record) -> (RecordHeader, &[u8]) {
+    fn header_and_payload(record: &Record) -> (RecordHeader, &[u8]) {
         let head = |kind, slot: &Slot| RecordHeader {
             epoch: Epoch::new(1),
             slot: *slot,
-            ..RecordHeader::of(kind)
+            ..RecordHeader::new(kind)
         };
         match record {
             Record::Accepted {
@@ -273,16 +277,16 @@ impl LogWriter {
         self.gathered.put_slice(payload);
         self.gathered.resize(start + record_bytes(payload.len()), 0);
         self.heads.push(RecordHeader {
-            len: u32_of(payload.len()),
+            len: to_u32(payload.len()),
             ..head
         });
     }
 
-    fn room_max(&self) -> u64 {
+    fn largest_group_bytes(&self) -> u64 {
         if self.at.offset == 0 {
             self.at.segment_bytes
         } else {
-            self.sizes.of(self.at.segment.next())
+            self.sizes.segment_bytes(self.at.segment.next())
         }
     }
 
@@ -290,7 +294,7 @@ impl LogWriter {
         let group = self
             .group_bytes_max(bytes, records)
             .saturating_add(SECTOR_BYTES);
-        u64_of(group) <= self.room_max()
+        to_u64(group) <= self.largest_group_bytes()
     }
 
     /// The maximum size of the group, without a segment header.
@@ -301,14 +305,14 @@ impl LogWriter {
         round_up(whole, SECTOR_BYTES)
     }
 
-    fn close(&mut self) -> WriteGroup {
-        let opens = self.choose_place();
+    fn close_group(&mut self) -> WriteGroup {
+        let opens = self.roll_segment_if_full();
         self.opened = opens;
-        let mut bytes = core::mem::replace(&mut self.gathered, empty_group());
+        let mut bytes = core::mem::replace(&mut self.gathered, new_group_buffer());
         let heads = core::mem::take(&mut self.heads);
         let mut chain = self.at.end.chain;
         let mut bytes = if opens {
-            let header = self.at.header(self.identity, self.boot).encode();
+            let header = self.at.segment_header(self.identity, self.boot).encode();
             chain = crc_over(chain, &[&header]);
             if let Some(place) = bytes.get_mut(..SECTOR_BYTES) {
                 place.copy_from_slice(&header);
@@ -317,13 +321,13 @@ impl LogWriter {
         } else {
             bytes.split_off(SECTOR_BYTES)
         };
-        let header = if opens { u64_of(SECTOR_BYTES) } else { 0 };
+        let header = if opens { to_u64(SECTOR_BYTES) } else { 0 };
         let group = self.seal_group(&mut bytes, heads, opens, chain);
         let span = GroupExtent {
             segment: group.segment,
             offset: group.offset + header,
             first: Lsn::new(self.at.first.get() + group.offset + header),
-            len: u64_of(group.bytes.len()) - header,
+            len: to_u64(group.bytes.len()) - header,
             chain,
         };
         self.index.add(span, self.at.last.slots());
@@ -332,10 +336,10 @@ impl LogWriter {
 
     /// Moves to the next segment if the current one has no room. Returns whether the group opens
     /// its segment.
-    fn choose_place(&mut self) -> bool {
+    fn roll_segment_if_full(&mut self) -> bool {
         let bytes = self.gathered.len() - SECTOR_BYTES;
-        let group = u64_of(self.group_bytes_max(bytes, self.heads.len()));
-        if self.at.offset > 0 && group > self.room() {
+        let group = to_u64(self.group_bytes_max(bytes, self.heads.len()));
+        if self.at.offset > 0 && group > self.free_bytes() {
             let (number, segment_bytes) = self.next_segment();
             self.at.first = Lsn::new(self.at.first.get() + self.at.segment_bytes);
             self.at.segment = number;
@@ -354,14 +358,14 @@ impl LogWriter {
     ) -> WriteGroup {
         let start = Lsn::new(self.at.first.get() + self.at.offset);
         let mut placing = GroupLayout {
-            seed: self.identity.seed(self.at.segment),
+            seed: self.identity.checksum_seed(self.at.segment),
             start,
             at: if opens { SECTOR_BYTES } else { 0 },
             chain,
             sealed: Vec::with_capacity(heads.len()),
         };
         for head in heads {
-            placing.place(bytes, head);
+            placing.fill_header(bytes, head);
         }
         let seal = Seal {
             boot: self.boot,
@@ -376,15 +380,15 @@ impl LogWriter {
             before_end: self.at.end,
         };
         placing.pad(bytes, &seal);
-        placing.add(bytes, RecordHeader::of(RecordKind::Seal), &seal.encode());
+        placing.append_record(bytes, RecordHeader::new(RecordKind::Seal), &seal.encode());
         let offset = self.at.offset;
-        self.at.offset += u64_of(bytes.len());
+        self.at.offset += to_u64(bytes.len());
         assert!(
             bytes.len().is_multiple_of(SECTOR_BYTES) && self.at.offset <= self.at.segment_bytes,
             "a group is whole sectors, and never spans segments"
         );
         self.at.end = GroupEnd {
-            lsn: Lsn::new(start.get() + u64_of(bytes.len())),
+            lsn: Lsn::new(start.get() + to_u64(bytes.len())),
             chain: placing.chain,
         };
         self.at.groups += 1;
@@ -399,7 +403,7 @@ impl LogWriter {
 }
 
 /// The place for a segment's header, with room for a usual group behind it.
-fn empty_group() -> BytesMut {
+fn new_group_buffer() -> BytesMut {
     let mut bytes = BytesMut::with_capacity(3 * SECTOR_BYTES);
     bytes.resize(SECTOR_BYTES, 0);
     bytes
@@ -416,10 +420,10 @@ struct GroupLayout {
 
 impl GroupLayout {
     /// Fills in the header of a record whose payload is already in place.
-    fn place(&mut self, bytes: &mut BytesMut, head: RecordHeader) {
+    fn fill_header(&mut self, bytes: &mut BytesMut, head: RecordHeader) {
         let mut head = RecordHeader {
-            lsn: Lsn::new(self.start.get() + u64_of(self.at)),
-            back: u32_of(self.at),
+            lsn: Lsn::new(self.start.get() + to_u64(self.at)),
+            back: to_u32(self.at),
             ..head
         };
         let end = self.at + head.record_bytes();
@@ -429,20 +433,20 @@ impl GroupLayout {
         head.chain = head.chain_after(self.chain, payload);
         *header = head.encode(self.seed);
         if !matches!(head.kind, RecordKind::Seal | RecordKind::Pad) {
-            let payload = part(payload, 0, usize_of(head.len));
-            self.sealed.push(SealEntry::of(&head, payload));
+            let payload = clamped_slice(payload, 0, to_usize(head.len));
+            self.sealed.push(SealEntry::from_record(&head, payload));
         }
         self.chain = head.chain;
         self.at = end;
     }
 
     /// Appends a record.
-    fn add(&mut self, bytes: &mut BytesMut, head: RecordHeader, payload: &[u8]) {
+    fn append_record(&mut self, bytes: &mut BytesMut, head: RecordHeader, payload: &[u8]) {
         bytes.put_bytes(0, HEAD_BYTES);
         bytes.put_slice(payload);
         bytes.resize(self.at + record_bytes(payload.len()), 0);
-        let len = u32_of(payload.len());
-        self.place(bytes, RecordHeader { len, ..head });
+        let len = to_u32(payload.len());
+        self.fill_header(bytes, RecordHeader { len, ..head });
     }
 
     /// Adds a pad, so that the seal ends at the end of a sector.
@@ -460,7 +464,7 @@ impl GroupLayout {
         };
         const FILL: &[u8] = &[FILLER; SECTOR_BYTES];
         let (payload, _) = FILL.split_at(gap - HEAD_BYTES);
-        self.add(bytes, RecordHeader::of(RecordKind::Pad), payload);
+        self.append_record(bytes, RecordHeader::new(RecordKind::Pad), payload);
     }
 }
 
@@ -471,7 +475,7 @@ fn zero_runs(bytes: &[u8]) -> Vec<ZeroRun> {
         if !is_zero(atom) {
             continue;
         }
-        let index = u32_of(index);
+        let index = to_u32(index);
         match runs.last_mut() {
             Some(run) if run.first + run.count == index => run.count += 1,
             Some(_) | None => runs.push(ZeroRun {

@@ -106,7 +106,7 @@ pub fn lex(bytes: &[u8]) -> Result<Option<(Command<'_>, usize)>, StreamError> {
     let class = number >> 12;
     let head = rest.get(..1 << class);
     let param = match class {
-        0..=3 => head.map(|digits| (Param::Int(integer(digits)), digits.len())),
+        0..=3 => head.map(|digits| (Param::Int(read_uint(digits)), digits.len())),
         4..=6 => head.map(|fixed| (Param::Fixed(fixed), fixed.len())),
         8..=11 => lex_text(number, rest)?,
         _ => Some((Param::Nothing, 0)),
@@ -120,7 +120,7 @@ fn lex_text(command: u16, rest: &[u8]) -> Result<Option<(Param<'_>, usize)>, Str
     let Some((digits, rest)) = rest.split_at_checked(width) else {
         return Ok(None);
     };
-    let (found, max) = (integer(digits), opcodes::cap(command));
+    let (found, max) = (read_uint(digits), opcodes::text_bytes_max(command));
     let len = usize::try_from(found).ok().filter(|len| *len <= max);
     let len = len.ok_or(StreamError::TooLong {
         command,
@@ -131,7 +131,7 @@ fn lex_text(command: u16, rest: &[u8]) -> Result<Option<(Param<'_>, usize)>, Str
 }
 
 /// Reads an integer of at most eight bytes, big-endian.
-fn integer(digits: &[u8]) -> u64 {
+fn read_uint(digits: &[u8]) -> u64 {
     let shift = |value: u64, digit: &u8| (value << 8) | u64::from(*digit);
     digits.iter().fold(0, shift)
 }
@@ -169,7 +169,7 @@ fn put_fixed<B: BufMut>(out: &mut B, number: u16, bytes: &[u8]) {
 fn put_text<B: BufMut>(out: &mut B, number: u16, text: &[u8]) {
     assert!(number & 0xc000 == 0x8000, "the command has a string");
     assert!(
-        text.len() <= opcodes::cap(number),
+        text.len() <= opcodes::text_bytes_max(number),
         "the string is in its cap"
     );
     out.put_u16(number);
@@ -186,8 +186,8 @@ fn put_execute<B: BufMut>(out: &mut B, number: u16) {
 }
 
 /// The beginning of `text` that fits the command's string.
-fn cut(number: u16, text: &[u8]) -> &[u8] {
-    text.get(..opcodes::cap(number)).unwrap_or(text)
+fn truncate_text(number: u16, text: &[u8]) -> &[u8] {
+    text.get(..opcodes::text_bytes_max(number)).unwrap_or(text)
 }
 
 #[cfg(test)]

@@ -196,16 +196,16 @@ pub fn encode(header: &FrameHeader, body: &FrameBody) -> EncodedFrame {
     match body {
         FrameBody::Hello(hello) => {
             let group = GroupId::new(hello.level);
-            seal(
+            build_frame(
                 &FrameHeader { group, ..*header },
                 KIND_HELLO,
                 hello,
                 Vec::new(),
             )
         }
-        FrameBody::Refused(refusal) => seal(header, KIND_REFUSED, refusal, Vec::new()),
+        FrameBody::Refused(refusal) => build_frame(header, KIND_REFUSED, refusal, Vec::new()),
         FrameBody::Message(message) => encode_message(header, message),
-        FrameBody::Bootstrap(message) => seal(header, KIND_BOOTSTRAP, message, Vec::new()),
+        FrameBody::Bootstrap(message) => build_frame(header, KIND_BOOTSTRAP, message, Vec::new()),
     }
 }
 
@@ -213,7 +213,7 @@ pub fn encode(header: &FrameHeader, body: &FrameBody) -> EncodedFrame {
 pub fn encode_message(header: &FrameHeader, message: &Message) -> EncodedFrame {
     let mut parts = codec::FrameWriter::default();
     let head = codec::MessageHead::of(message, &mut parts);
-    seal(header, KIND_MESSAGE, &head, parts.0)
+    build_frame(header, KIND_MESSAGE, &head, parts.0)
 }
 
 /// Takes the next frame from the front of `buffer`. `None` if it is not complete.
@@ -243,16 +243,16 @@ pub fn frame_bytes(buffer: &[u8]) -> Result<Option<usize>, FrameError> {
 
 /// Decodes one whole frame. Bytes after it are an error.
 pub fn parse(frame: &Bytes) -> Result<Frame, FrameError> {
-    ends_at(frame_bytes(frame)?.unwrap_or(HEADER_BYTES), frame.len())?;
+    check_frame_end(frame_bytes(frame)?.unwrap_or(HEADER_BYTES), frame.len())?;
     let (kind, mut header) = parse_header(frame)?;
     let head = frame.get(HEADER_BYTES..).unwrap_or_default();
     let body = match kind {
         KIND_HELLO => FrameBody::Hello(Hello {
             level: core::mem::replace(&mut header.group, GroupId::new(0)).get(),
-            ..whole_head(head)?
+            ..decode_whole_head(head)?
         }),
-        KIND_REFUSED => FrameBody::Refused(whole_head(head)?),
-        KIND_BOOTSTRAP => FrameBody::Bootstrap(whole_head(head)?),
+        KIND_REFUSED => FrameBody::Refused(decode_whole_head(head)?),
+        KIND_BOOTSTRAP => FrameBody::Bootstrap(decode_whole_head(head)?),
         KIND_MESSAGE => {
             let (head, rest) = take_head::<codec::MessageHead>(head)?;
             let mut parts = codec::FrameReader::new(frame, frame.len() - rest.len());
@@ -302,21 +302,26 @@ fn take_head<T: DeserializeOwned + Serialize>(bytes: &[u8]) -> Result<(T, &[u8])
     Ok((head, rest))
 }
 
-fn whole_head<T: DeserializeOwned + Serialize>(bytes: &[u8]) -> Result<T, FrameError> {
+fn decode_whole_head<T: DeserializeOwned + Serialize>(bytes: &[u8]) -> Result<T, FrameError> {
     let (head, rest) = take_head(bytes)?;
     let found = HEADER_BYTES + bytes.len();
-    ends_at(found - rest.len(), found).map(|()| head)
+    check_frame_end(found - rest.len(), found).map(|()| head)
 }
 
 /// Checks that the frame ends where its last part does.
-const fn ends_at(expected: usize, found: usize) -> Result<(), FrameError> {
+const fn check_frame_end(expected: usize, found: usize) -> Result<(), FrameError> {
     if expected != found {
         return Err(FrameError::Parts { expected, found });
     }
     Ok(())
 }
 
-fn seal<T: Serialize>(header: &FrameHeader, kind: u8, head: &T, parts: Vec<Bytes>) -> EncodedFrame {
+fn build_frame<T: Serialize>(
+    header: &FrameHeader,
+    kind: u8,
+    head: &T,
+    parts: Vec<Bytes>,
+) -> EncodedFrame {
     let mut bytes = Vec::with_capacity(HEADER_BYTES + 64);
     bytes.put_u64_le(0); // length and CRC are filled in at the end
     bytes.put_u8(VERSION);

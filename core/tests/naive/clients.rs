@@ -6,12 +6,12 @@ mod invalid;
 mod metadata;
 mod servers;
 
-use crate::model::commands::make_other;
+use crate::model::commands::make_non_retry;
 use crate::observe::{Observation, ReadTargets};
 use crate::strategy::{RequestSpec, RetryKind, Sender, TimedRequest};
 use bytes::Bytes;
 use callers::Caller;
-use claims::{after_of, grace_of, ttl_of};
+use claims::{grace_of, revoke_delay_of, ttl_of};
 use servers::RetryableGrant;
 use tenure_core::base::ids::{Boot, ChangeId, Fence, NodeId, SessionId, TicketId, Version, ZoneId};
 use tenure_core::base::level::Level;
@@ -27,7 +27,7 @@ use tenure_core::protocol::lock_set::LockSet;
 const CHANGES: u8 = 5;
 
 /// How many tickets are read after each entry.
-const TICKETS_ASKED: usize = 24;
+const TICKETS_OBSERVED: usize = 24;
 
 /// What a renewal can name of a lease.
 pub(crate) struct Lease {
@@ -100,7 +100,7 @@ impl Clients {
     }
 
     /// Sorts the living grants and sessions to the end, where they are drawn first.
-    pub(crate) fn look(&mut self, at: &Observation, leases: Vec<Lease>) {
+    pub(crate) fn on_observation(&mut self, at: &Observation, leases: Vec<Lease>) {
         self.leases = leases;
         let holds = |zone: ZoneId, fence: Fence| {
             let here = at.locks.iter().filter(|(of, _)| *of == zone);
@@ -111,7 +111,7 @@ impl Clients {
         self.grants.sort_by_key(lives);
         self.living = self.grants.iter().filter(|grant| lives(grant)).count();
         let lines = at.locks.iter().flat_map(|(zone, lock)| {
-            let line = at.line(*zone, &lock.key).into_iter();
+            let line = at.wait_queue(*zone, &lock.key).into_iter();
             line.map(|id| (*zone, lock.key.clone(), id))
         });
         self.waiting = lines.collect();
@@ -120,7 +120,7 @@ impl Clients {
             Some((*zone, lock.key.clone(), card.version))
         });
         self.written = written.collect();
-        self.look_at_callers(at);
+        self.update_callers(at);
         self.known.tickets.sort_by_key(|(zone, id)| {
             let view = at.ticket(*zone, *id);
             (view.is_some(), view.is_some_and(|view| view.offered))
@@ -128,8 +128,8 @@ impl Clients {
     }
 
     /// Updates what the clients know from the events of an entry.
-    pub(crate) fn hear(&mut self, commands: &[Command], events: &[Event]) {
-        self.hear_named(commands, events);
+    pub(crate) fn on_events(&mut self, commands: &[Command], events: &[Event]) {
+        self.record_retryable(commands, events);
         for event in events {
             match event {
                 Event::Answered { command_id, answer } => {
@@ -137,13 +137,13 @@ impl Clients {
                         .iter()
                         .find(|command| command.command_id == *command_id);
                     if let Some(asked) = asked {
-                        self.hear_answer(asked, answer);
+                        self.on_answer(asked, answer);
                     }
                 }
                 Event::Ended {
                     answer: Answer::Granted(grant),
                     ..
-                } => self.hear_grant(grant),
+                } => self.on_grant(grant),
                 Event::Ended { .. }
                 | Event::Offered { .. }
                 | Event::PassedOver { .. }
@@ -155,12 +155,12 @@ impl Clients {
         }
     }
 
-    fn hear_answer(&mut self, asked: &Command, answer: &Answer) {
+    fn on_answer(&mut self, asked: &Command, answer: &Answer) {
         match answer {
-            Answer::Granted(grant) => self.hear_grant(grant),
+            Answer::Granted(grant) => self.on_grant(grant),
             Answer::Offered { ticket } => self.requests.push((*ticket, asked.command_id)),
             Answer::Queued { ticket, .. } => {
-                self.hear_ticket(asked.zone, *ticket);
+                self.on_ticket(asked.zone, *ticket);
                 self.requests.push((*ticket, asked.command_id));
                 if let Operation::Convert(convert) = &asked.operation {
                     self.changes = Some((asked.zone, convert.fence));
@@ -173,7 +173,7 @@ impl Clients {
                 fence, hard: false, ..
             } => self.changes = Some((asked.zone, *fence)),
             Answer::Configured { mark } => self.configured = self.configured.max(mark.change),
-            Answer::SessionOpened { session, .. } => self.hear_session(asked, *session),
+            Answer::SessionOpened { session, .. } => self.on_session_opened(asked, *session),
             _ => {}
         }
     }
@@ -185,24 +185,24 @@ impl Clients {
         found.and_then(|grant| grant.session)
     }
 
-    fn hear_grant(&mut self, grant: &Grant) {
+    fn on_grant(&mut self, grant: &Grant) {
         let known = |one: &Grant| (one.zone, one.fence) == (grant.zone, grant.fence);
         if !self.grants.iter().any(known) {
             self.grants.push(grant.clone());
         }
     }
 
-    fn hear_ticket(&mut self, zone: ZoneId, ticket: TicketId) {
+    fn on_ticket(&mut self, zone: ZoneId, ticket: TicketId) {
         if self.known.tickets.contains(&(zone, ticket)) {
             return;
         }
         self.known.tickets.push((zone, ticket));
-        if self.known.tickets.len() > TICKETS_ASKED {
+        if self.known.tickets.len() > TICKETS_OBSERVED {
             self.known.tickets.remove(0);
         }
     }
 
-    fn hear_session(&mut self, asked: &Command, session: SessionId) {
+    fn on_session_opened(&mut self, asked: &Command, session: SessionId) {
         let zone = asked.zone;
         let threads = matches!(
             asked.operation,
@@ -223,7 +223,7 @@ impl Clients {
             return self.nth_sent(*nth).cloned();
         }
         let mut command = match ask {
-            RequestSpec::Again { nth, how } => self.again(*nth, how)?,
+            RequestSpec::Again { nth, how } => self.retry_command(*nth, how)?,
             _ => self.request(ask)?,
         };
         if self.is_busy(&command) {
@@ -248,14 +248,14 @@ impl Clients {
             | RequestSpec::Transfer { .. }
             | RequestSpec::Renew { .. }
             | RequestSpec::Convert { .. }
-            | RequestSpec::Force { .. } => return self.about_a_grant(ask),
+            | RequestSpec::Force { .. } => return self.grant_command(ask),
             RequestSpec::Cancel { sender, ticket } => {
-                let (zone, ticket) = self.ticket(*ticket)?;
-                self.from(sender, zone, Operation::Cancel { ticket })
+                let (zone, ticket) = self.pick_ticket(*ticket)?;
+                self.command_from(sender, zone, Operation::Cancel { ticket })
             }
             RequestSpec::Confirm { ticket, .. } => {
-                let (zone, ticket) = self.ticket(*ticket)?;
-                self.from(&Sender::Anonymous, zone, Operation::Confirm { ticket })
+                let (zone, ticket) = self.pick_ticket(*ticket)?;
+                self.command_from(&Sender::Anonymous, zone, Operation::Confirm { ticket })
             }
             RequestSpec::Left {
                 ticket,
@@ -263,20 +263,20 @@ impl Clients {
                 last,
                 returns,
             } => {
-                let (zone, ticket) = self.ticket(*ticket)?;
+                let (zone, ticket) = self.pick_ticket(*ticket)?;
                 let left = Operation::CallerLeft {
                     ticket,
                     last: self.last_request(ticket, *by, *last)?,
                     returns: *returns,
                 };
-                self.from(&Sender::Anonymous, zone, left)
+                self.command_from(&Sender::Anonymous, zone, left)
             }
-            RequestSpec::Unheard { answer } => return self.unheard(*answer),
+            RequestSpec::Unheard { answer } => return self.undelivered_report(*answer),
             RequestSpec::Open { .. }
             | RequestSpec::KeepAlive { .. }
             | RequestSpec::Detach { .. }
             | RequestSpec::Close { .. }
-            | RequestSpec::Kill { .. } => return self.about_a_session(ask),
+            | RequestSpec::Kill { .. } => return self.session_command(ask),
             RequestSpec::Resize {
                 sender,
                 zone,
@@ -286,27 +286,29 @@ impl Clients {
                 // Mostly the lock that is shared by permits.
                 let key = self.known.keys[if *key < 6 { 2 } else { usize::from(*key) % 4 }].clone();
                 let capacity = u32::from(*capacity);
-                self.from(sender, zone_of(*zone), Operation::Resize { key, capacity })
+                self.command_from(sender, zone_of(*zone), Operation::Resize { key, capacity })
             }
-            RequestSpec::Write(writing) => return self.write(writing),
-            RequestSpec::Access(drawn) => {
-                command(zone_of(0), RetryIdentity::None, self.access(*drawn))
-            }
+            RequestSpec::Write(writing) => return self.write_command(writing),
+            RequestSpec::Access(drawn) => command(
+                zone_of(0),
+                RetryIdentity::None,
+                self.access_operation(*drawn),
+            ),
             RequestSpec::Pass {
                 sender,
                 grant,
                 key,
                 fence,
             } => {
-                let (zone, pass) = self.pass(*grant, *key, *fence)?;
-                self.from(sender, zone, pass)
+                let (zone, pass) = self.gate_operation(*grant, *key, *fence)?;
+                self.command_from(sender, zone, pass)
             }
-            RequestSpec::Wrong { sender, what } => self.wrong(sender, *what),
+            RequestSpec::Wrong { sender, what } => self.invalid_command(sender, *what),
             RequestSpec::Again { .. } | RequestSpec::Forwarded { .. } => return None,
         })
     }
 
-    fn about_a_grant(&mut self, ask: &RequestSpec) -> Option<Command> {
+    fn grant_command(&mut self, ask: &RequestSpec) -> Option<Command> {
         Some(match ask {
             RequestSpec::Release {
                 sender,
@@ -314,9 +316,9 @@ impl Clients {
                 key,
                 all,
             } => {
-                let (zone, fence, key) = self.grant(*grant, *key)?;
+                let (zone, fence, key) = self.pick_grant(*grant, *key)?;
                 let all = *all;
-                self.from(sender, zone, Operation::Release { key, fence, all })
+                self.command_from(sender, zone, Operation::Release { key, fence, all })
             }
             RequestSpec::Transfer {
                 sender,
@@ -324,15 +326,15 @@ impl Clients {
                 key,
                 ticket,
             } => {
-                let (zone, transfer) = self.heir(*grant, *key, *ticket)?;
-                self.from(sender, zone, transfer)
+                let (zone, transfer) = self.transfer_operation(*grant, *key, *ticket)?;
+                self.command_from(sender, zone, transfer)
             }
             RequestSpec::Renew {
                 sender, grant, ttl, ..
             } => {
-                let (zone, fence, key) = self.grant(*grant, 0)?;
+                let (zone, fence, key) = self.pick_grant(*grant, 0)?;
                 let ttl_ms = ttl.map(ttl_of);
-                self.from(sender, zone, Operation::Renew { key, fence, ttl_ms })
+                self.command_from(sender, zone, Operation::Renew { key, fence, ttl_ms })
             }
             RequestSpec::Convert {
                 sender,
@@ -341,7 +343,7 @@ impl Clients {
                 wait,
             } => {
                 let (zone, convert) = self.convert(*grant, parts, *wait)?;
-                self.from(sender, zone, Operation::Convert(convert))
+                self.command_from(sender, zone, Operation::Convert(convert))
             }
             RequestSpec::Force {
                 sender,
@@ -354,20 +356,20 @@ impl Clients {
                     (Some(_), 3..=5) => CHANGES,
                     _ => *grant,
                 };
-                let (zone, fence, key) = self.grant(grant, *key)?;
+                let (zone, fence, key) = self.pick_grant(grant, *key)?;
                 let force = Force {
                     key,
                     fence,
-                    after_ms: after.map(after_of),
+                    after_ms: after.map(revoke_delay_of),
                     cause: cause("it hangs"),
                 };
-                self.from(sender, zone, Operation::Force(force))
+                self.command_from(sender, zone, Operation::Force(force))
             }
             _ => return None,
         })
     }
 
-    fn about_a_session(&mut self, ask: &RequestSpec) -> Option<Command> {
+    fn session_command(&mut self, ask: &RequestSpec) -> Option<Command> {
         Some(match ask {
             RequestSpec::Open {
                 sender,
@@ -384,31 +386,31 @@ impl Clients {
                     threads: *threads,
                     grace_ms: grace.map(grace_of),
                 };
-                self.from(sender, zone_of(*zone), open)
+                self.command_from(sender, zone_of(*zone), open)
             }
             RequestSpec::KeepAlive { session, .. } => {
-                let (zone, session) = self.session(*session)?;
-                self.from(&Sender::Anonymous, zone, Operation::KeepAlive { session })
+                let (zone, session) = self.pick_session(*session)?;
+                self.command_from(&Sender::Anonymous, zone, Operation::KeepAlive { session })
             }
             RequestSpec::Detach { session, .. } => {
-                let (zone, session) = self.session(*session)?;
-                self.from(&Sender::Anonymous, zone, Operation::Detach { session })
+                let (zone, session) = self.pick_session(*session)?;
+                self.command_from(&Sender::Anonymous, zone, Operation::Detach { session })
             }
             RequestSpec::Close { sender, session } => {
-                let (zone, session) = self.session(*session)?;
-                self.from(sender, zone, Operation::CloseSession { session })
+                let (zone, session) = self.pick_session(*session)?;
+                self.command_from(sender, zone, Operation::CloseSession { session })
             }
             RequestSpec::Kill { sender, session } => {
-                let (zone, session) = self.session(*session)?;
+                let (zone, session) = self.pick_session(*session)?;
                 let cause = cause("it hangs");
-                self.from(sender, zone, Operation::Kill(Kill { session, cause }))
+                self.command_from(sender, zone, Operation::Kill(Kill { session, cause }))
             }
             _ => return None,
         })
     }
 
     /// Sends an earlier request again under its name, or another request under that name.
-    fn again(&self, nth: u8, how: &RetryKind) -> Option<Command> {
+    fn retry_command(&self, nth: u8, how: &RetryKind) -> Option<Command> {
         let mut command = self.nth_sent(nth)?.clone();
         match how {
             RetryKind::Same => {}
@@ -424,13 +426,13 @@ impl Clients {
                 }
                 _ => return None,
             },
-            RetryKind::OtherRequest => make_other(&mut command.operation, &self.known.keys)?,
+            RetryKind::OtherRequest => make_non_retry(&mut command.operation, &self.known.keys)?,
         }
         Some(command)
     }
 
     /// The zone is open most of the time. Otherwise little else would happen.
-    fn access(&self, drawn: u8) -> Operation {
+    fn access_operation(&self, drawn: u8) -> Operation {
         let access = match drawn {
             0 => Access::Draining,
             1 => Access::Frozen,
@@ -446,7 +448,7 @@ impl Clients {
 
     /// One of the last grants, the one that is being changed, an old one, or one that never
     /// existed. It is named by one of its keys or by another key.
-    fn grant(&self, nth: u8, key: u8) -> Option<(ZoneId, Fence, Key)> {
+    fn pick_grant(&self, nth: u8, key: u8) -> Option<(ZoneId, Fence, Key)> {
         let count = self.grants.len();
         let changes = |one: &Grant| Some((one.zone, one.fence)) == self.changes;
         let back = match nth {
@@ -472,7 +474,7 @@ impl Clients {
         Some((grant.zone, fence, key))
     }
 
-    fn ticket(&self, nth: u8) -> Option<(ZoneId, TicketId)> {
+    fn pick_ticket(&self, nth: u8) -> Option<(ZoneId, TicketId)> {
         self.known
             .tickets
             .iter()
@@ -482,7 +484,7 @@ impl Clients {
     }
 
     /// Mostly a lock for which a client waits, and the ticket of that client.
-    fn heir(&self, grant: u8, key: u8, ticket: u8) -> Option<(ZoneId, Operation)> {
+    fn transfer_operation(&self, grant: u8, key: u8, ticket: u8) -> Option<(ZoneId, Operation)> {
         let nth = usize::from(ticket).checked_rem(self.waiting.len());
         let found = nth.filter(|_| grant < CHANGES).and_then(|nth| {
             let (zone, key, to) = self.waiting[nth].clone();
@@ -493,8 +495,8 @@ impl Clients {
             Some((zone, Operation::Transfer { key, fence, to }))
         });
         found.or_else(|| {
-            let (zone, fence, key) = self.grant(grant, key)?;
-            let (_, to) = self.ticket(ticket)?;
+            let (zone, fence, key) = self.pick_grant(grant, key)?;
+            let (_, to) = self.pick_ticket(ticket)?;
             Some((zone, Operation::Transfer { key, fence, to }))
         })
     }

@@ -1,12 +1,12 @@
 //! Names for all events, so that a test can check that each occurs.
 
 use crate::input::Input;
-use crate::model::commands::answer_word;
+use crate::model::commands::answer_name;
 use tenure_core::protocol::answer::{Answer, Event, Loss, Refusal, Table};
 use tenure_core::protocol::command::{Command, Operation, RetryIdentity};
 
 /// The name of every event. The only drawn changes of the configuration close and open a zone.
-pub(crate) const WORDS: &[&str] = &[
+pub(crate) const EVENT_NAMES: &[&str] = &[
     "cancelled",
     "closed",
     "configured",
@@ -115,13 +115,13 @@ pub(crate) const WORDS: &[&str] = &[
 ];
 
 /// The name of an event. Some refusals have several names, for different commands.
-pub(crate) fn word(input: &Input, event: &Event) -> String {
+pub(crate) fn event_name(input: &Input, event: &Event) -> String {
     let word = match event {
-        Event::Ended { answer, .. } => return format!("wait ended: {}", answer_word(answer)),
+        Event::Ended { answer, .. } => return format!("wait ended: {}", answer_name(answer)),
         Event::Answered { answer, .. } => {
             let asked = input.command_of(event);
-            let special = asked.and_then(|command| special_word(command, answer));
-            special.unwrap_or_else(|| answer_word(answer))
+            let special = asked.and_then(|command| special_name(command, answer));
+            special.unwrap_or_else(|| answer_name(answer))
         }
         Event::Offered { .. } => "event: offered",
         Event::PassedOver { .. } => "event: passed over",
@@ -137,11 +137,11 @@ pub(crate) fn word(input: &Input, event: &Event) -> String {
     word.to_owned()
 }
 
-fn special_word(asked: &Command, answer: &Answer) -> Option<&'static str> {
+fn special_name(asked: &Command, answer: &Answer) -> Option<&'static str> {
     if let Operation::Acquire(claim) = &asked.operation
         && claim.any.is_some()
     {
-        return one_of_many(answer);
+        return any_of_answer_name(answer);
     }
     if let (Operation::Detach { .. }, Answer::KeptAlive { .. }) = (&asked.operation, answer) {
         return Some("lost by a server");
@@ -175,7 +175,7 @@ fn special_word(asked: &Command, answer: &Answer) -> Option<&'static str> {
 }
 
 /// The name of an answer to a claim for any of several locks.
-const fn one_of_many(answer: &Answer) -> Option<&'static str> {
+const fn any_of_answer_name(answer: &Answer) -> Option<&'static str> {
     Some(match answer {
         Answer::Granted(grant) if grant.replayed => "replayed: one of many",
         Answer::Granted(_) => "granted: one of many",
@@ -185,7 +185,7 @@ const fn one_of_many(answer: &Answer) -> Option<&'static str> {
     })
 }
 
-pub(crate) const fn refusal_word(refusal: &Refusal) -> &'static str {
+pub(crate) const fn refusal_name(refusal: &Refusal) -> &'static str {
     match refusal {
         Refusal::Held { .. } => "refused: held",
         Refusal::WaitTimeout { .. } => "refused: wait-timeout",

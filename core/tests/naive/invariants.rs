@@ -45,7 +45,11 @@ pub(crate) struct Violation(pub(crate) &'static str, pub(crate) String);
 pub(crate) type Checked = Result<(), Violation>;
 
 /// Returns the promise as an error if it does not hold.
-pub(crate) fn hold(holds: bool, promise: &'static str, shown: impl FnOnce() -> String) -> Checked {
+pub(crate) fn ensure(
+    holds: bool,
+    promise: &'static str,
+    shown: impl FnOnce() -> String,
+) -> Checked {
     if holds {
         Ok(())
     } else {
@@ -66,7 +70,7 @@ pub(crate) struct Step<'a> {
 impl Step<'_> {
     /// Compares the reported events with the visible state. If an entry had no room for all ends,
     /// some events may be missing.
-    fn agrees<T: Ord>(&self, mut told: Vec<T>, mut seen: Vec<T>) -> bool {
+    fn events_match_state<T: Ord>(&self, mut told: Vec<T>, mut seen: Vec<T>) -> bool {
         if !self.settled {
             return told.iter().all(|one| seen.contains(one));
         }
@@ -205,16 +209,16 @@ impl Ledger {
     /// Records an entry, and checks all promises.
     pub(crate) fn check(&mut self, step: &Step<'_>) -> Checked {
         let before = self.now;
-        hold(
+        ensure(
             step.after.now >= before,
             "agreed time never goes back",
             || format!("{before} and then {}", step.after.now),
         )?;
         self.now = step.after.now;
         if step.input.kind == Kind::Lead {
-            self.grace(before);
+            self.extend_by_grace(before);
         }
-        self.forget();
+        self.expire_requests();
         self.anew.clear();
         self.chosen.clear();
         for (zone, fence) in self.granted.drain(..) {
@@ -222,14 +226,14 @@ impl Ledger {
             let (_, highest) = all.find(|(of, _)| *of == zone).expect("a zone");
             *highest = fence.max(*highest);
         }
-        self.hear(step)?;
-        self.limits_hold()?;
-        self.views(step)?;
-        self.no_session_waits_for_itself(step)
+        self.on_events(step)?;
+        self.check_limits()?;
+        self.check_views(step)?;
+        self.check_no_deadlock(step)
     }
 
     /// After a change of leader no ttl ends for a while, unless it had ended `before`.
-    fn grace(&mut self, before: u64) {
+    fn extend_by_grace(&mut self, before: u64) {
         let since = |last: u64| self.now - last;
         if self
             .graced
@@ -238,7 +242,7 @@ impl Ledger {
             return;
         }
         self.graced = Some(self.now);
-        let floor = self.floor();
+        let floor = self.grace_floor();
         let longer = |ends: &mut u64| {
             if *ends > before {
                 *ends = floor.max(*ends);
@@ -246,19 +250,19 @@ impl Ledger {
         };
         let living = self.sessions.iter_mut();
         let living = living.filter(|one| one.ends > before);
-        living.for_each(|one| one.lasts_until(floor));
+        living.for_each(|one| one.extend_to(floor));
         let leased = self.held.iter_mut().filter_map(|held| held.ends.as_mut());
         leased.for_each(longer);
         self.kept.iter_mut().for_each(|kept| longer(&mut kept.ends));
     }
 
     /// Since the last change of leader no ttl ends before this.
-    fn floor(&self) -> u64 {
+    fn grace_floor(&self) -> u64 {
         self.graced.map_or(0, |at| at + nanos(GRACE))
     }
 
     /// Checks that no limit is exceeded.
-    fn limits_hold(&self) -> Checked {
+    fn check_limits(&self) -> Checked {
         for (zone, _) in &self.highest {
             let held = self.held.iter().filter(|held| held.zone == *zone);
             let held: usize = held.map(|held| held.parts.count()).sum();
@@ -270,19 +274,19 @@ impl Ledger {
             let within = held + waiting <= self.limits.locks
                 && waiting <= self.limits.tickets
                 && sessions <= self.limits.sessions
-                && self.bytes_written(*zone) <= self.limits.cards;
-            hold(within, "limits hold", || {
+                && self.metadata_bytes(*zone) <= self.limits.cards;
+            ensure(within, "limits hold", || {
                 format!("{held} held, {waiting} waited for, {sessions} sessions")
             })?;
         }
         let entered = self.held.iter().map(|held| held.entered).max();
         let within = entered.unwrap_or(0) <= self.limits.entries;
-        hold(within, "limits hold", || {
+        ensure(within, "limits hold", || {
             format!("entered {entered:?} times")
         })?;
         let taken = self.sessions.iter().map(|one| one.taken.len()).max();
         let within = taken.unwrap_or(0) <= self.limits.taken;
-        hold(within, "limits hold", || format!("{taken:?} taken"))
+        ensure(within, "limits hold", || format!("{taken:?} taken"))
     }
 
     fn session_ends(&self, session: Option<SessionId>) -> Option<u64> {

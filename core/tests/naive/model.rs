@@ -67,7 +67,7 @@ use crate::input::{Input, Kind};
 use crate::observe::Observation;
 pub(crate) use compatible::{compatible, covers};
 use connections::Report;
-pub(crate) use dedup::is_same;
+pub(crate) use dedup::is_retry_of;
 use lock_delay::DelayedGrant;
 use machine_choices::MachineChoices;
 use tenure_core::base::ids::{Fence, RequestId, SessionId, TicketId, ZoneId};
@@ -240,29 +240,29 @@ impl Model {
         // A later leader may propose an older entry again, but the agreed time never goes back.
         let now = self.now.max(input.stamp);
         if input.kind == Kind::Lead {
-            self.grace(now);
+            self.extend_by_grace(now);
         }
         for command in &input.commands {
-            self.hear_server(command.command_id);
+            self.record_server_running(command.command_id);
         }
         // Renewals apply to everything that was alive at the entry before.
         for command in input.commands.iter().filter(|c| is_renewal(c)) {
-            self.hear(command, now, &seen, &mut said);
+            self.on_command(command, now, &seen, &mut said);
         }
         self.now = now;
         let others = input.commands.iter().filter(|c| !is_renewal(c));
         let first = seen.until(others.clone().next().map(|command| command.command_id));
         for nth in 0..self.zones.len() {
             let limits = self.limits;
-            self.zones[nth].end_what_is_due(now, &limits, &seen, &mut said);
-            self.servers_are_those_of(nth);
+            self.zones[nth].expire_due(now, &limits, &seen, &mut said);
+            self.copy_servers_from(nth);
         }
         for zone in &mut self.zones {
             zone.serve(now, &self.limits, &first, &mut said);
         }
         for command in others {
             let seen = seen.until(Some(command.command_id));
-            self.hear(command, now, &seen, &mut said);
+            self.on_command(command, now, &seen, &mut said);
             for zone in &mut self.zones {
                 zone.serve(now, &self.limits, &seen, &mut said);
             }
@@ -271,14 +271,14 @@ impl Model {
     }
 
     /// After a change of leader no ttl ends for a while.
-    fn grace(&mut self, now: Nanos) {
+    fn extend_by_grace(&mut self, now: Nanos) {
         let interval = nanos(GRACE_INTERVAL);
         if self.graced.is_some_and(|last| now < last + interval) {
             return;
         }
         self.graced = Some(now);
         let floor = now + nanos(GRACE);
-        self.grace_delays(floor);
+        self.extend_delays_by_grace(floor);
         for zone in &mut self.zones {
             zone.floor = floor;
             for session in &mut zone.sessions {
@@ -291,7 +291,7 @@ impl Model {
     }
 
     /// Executes a command, unless an earlier copy in the log was executed already.
-    fn hear(
+    fn on_command(
         &mut self,
         command: &Command,
         now: Nanos,
@@ -334,7 +334,7 @@ impl Zone {
 
     /// Ends everything that is past its deadline before any claim is served, so that it affects no
     /// command and gets nothing.
-    fn end_what_is_due(
+    fn expire_due(
         &mut self,
         now: Nanos,
         limits: &Limits,
@@ -342,10 +342,10 @@ impl Zone {
         said: &mut Vec<Event>,
     ) {
         self.lost.retain(|lost| now < lost.until);
-        self.end_offers(now, limits, said);
+        self.expire_offers(now, limits, said);
         for ticket in self.tickets.clone() {
-            let reasons = self.why_over(&ticket, now, seen);
-            if let Some(answer) = claims::one_of(&reasons, seen.ended(ticket.id)) {
+            let reasons = self.wait_end_reasons(&ticket, now, seen);
+            if let Some(answer) = claims::reported_or_first(&reasons, seen.end_of(ticket.id)) {
                 self.end_ticket(ticket.id, answer, now, said);
             }
         }
@@ -371,7 +371,12 @@ impl Zone {
     }
 
     /// The possible reasons why a wait has ended: its grant, its session, or its own timeout.
-    fn why_over(&self, ticket: &Ticket, now: Nanos, seen: &MachineChoices<'_>) -> Vec<Answer> {
+    fn wait_end_reasons(
+        &self,
+        ticket: &Ticket,
+        now: Nanos,
+        seen: &MachineChoices<'_>,
+    ) -> Vec<Answer> {
         let over = |until: Nanos| until <= now;
         let mut grants = self.grants.iter();
         let changed = grants.find(|grant| Some(grant.fence) == ticket.converts);
@@ -382,7 +387,7 @@ impl Zone {
                 Refusal::NotHeld,
             ),
             (session.map(|session| session.until), Refusal::SessionGone),
-            (Some(ticket.until), self.out_of_time(ticket, now, seen)),
+            (Some(ticket.until), self.timeout_refusal(ticket, now, seen)),
         ];
         let reasons = reasons.into_iter().filter(|(end, _)| end.is_some_and(over));
         reasons.map(|(_, why)| Answer::Refused(why)).collect()
@@ -390,7 +395,7 @@ impl Zone {
 
     /// The refusal of a claim whose time is over. If it ends before its timeout, it has lost its
     /// client.
-    fn out_of_time(&self, ticket: &Ticket, now: Nanos, seen: &MachineChoices<'_>) -> Refusal {
+    fn timeout_refusal(&self, ticket: &Ticket, now: Nanos, seen: &MachineChoices<'_>) -> Refusal {
         let early = match self.level {
             Level::FIRST => ticket.offered,
             _ => ticket.waits_until > now,
@@ -398,14 +403,14 @@ impl Zone {
         if early {
             return Refusal::Cancelled;
         }
-        let told = match seen.ended(ticket.id) {
+        let told = match seen.end_of(ticket.id) {
             Some(Answer::Refused(Refusal::WaitTimeout { by })) => by.as_slice(),
             _ => &[],
         };
         // Includes a holder that was granted the lock in the same entry.
         let all = self.blockers(now).into_iter();
         let holders: Vec<Blocker> = all.map(|(_, one)| one).collect();
-        let known = |one: &Blocker| holders.contains(one) || seen.granted(one.fence);
+        let known = |one: &Blocker| holders.contains(one) || seen.was_granted(one.fence);
         let by = if told.iter().all(known) {
             told.to_vec()
         } else {
@@ -431,7 +436,7 @@ impl Zone {
         for fence in fences {
             match loss {
                 Some(loss) => lost.push(self.lose_grant(fence, now, loss.clone())),
-                None => drop(self.take_grant(fence, now)),
+                None => drop(self.remove_grant(fence, now)),
             }
         }
         let waits = |ticket: &&Ticket| ticket.session == Some(session);
@@ -439,21 +444,21 @@ impl Zone {
         for (id, converts) in ids(waiting, |ticket| (ticket.id, ticket.converts)) {
             let mut reasons = vec![Answer::Refused(why.clone())];
             // The grant that it converts may have ended before.
-            if converts.is_some_and(|fence| !self.stands(fence)) {
+            if converts.is_some_and(|fence| !self.has_grant(fence)) {
                 reasons.push(Answer::Refused(Refusal::NotHeld));
             }
-            let answer = claims::one_of(&reasons, seen.ended(id)).expect("a reason");
+            let answer = claims::reported_or_first(&reasons, seen.end_of(id)).expect("a reason");
             self.end_ticket(id, answer, now, said);
         }
-        self.end_changes_of_nothing(now, said);
+        self.end_orphaned_conversions(now, said);
         lost
     }
 
     /// Ends a grant with all its keys. The answer to its request is kept for a while from now on.
-    fn take_grant(&mut self, fence: Fence, now: Nanos) -> Grant {
+    fn remove_grant(&mut self, fence: Fence, now: Nanos) -> Grant {
         for kept in &mut self.keyed {
             if matches!(kept.what, RequestOutcome::Holds(of) if of == fence) {
-                kept.until = Some(forgotten_at(now));
+                kept.until = Some(retention_end(now));
             }
         }
         let at = self.grants.iter().position(|g| g.fence == fence);
@@ -467,7 +472,7 @@ impl Zone {
         if let Answer::Granted(grant) = &answer
             && ticket.callers.keyed
         {
-            self.is_told_at_last(&ticket, grant.fence);
+            self.record_queued_delivery(&ticket, grant.fence);
         }
         let sessions = self.sessions.iter_mut().flat_map(|s| &mut s.answers);
         for kept in self.keyed.iter_mut().chain(sessions) {
@@ -478,7 +483,7 @@ impl Zone {
                 kept.what = RequestOutcome::Holds(grant.fence);
             } else {
                 kept.what = RequestOutcome::Said(answer.clone());
-                kept.until = matches!(kept.name, RetryName::Key(_)).then(|| forgotten_at(now));
+                kept.until = matches!(kept.name, RetryName::Key(_)).then(|| retention_end(now));
             }
         }
         said.push(Event::Ended { ticket: id, answer });
@@ -486,7 +491,7 @@ impl Zone {
 }
 
 /// 60 s from now, rounded up to a second.
-const fn forgotten_at(now: Nanos) -> Nanos {
+const fn retention_end(now: Nanos) -> Nanos {
     (now + DEDUPE_MS * MS).div_ceil(SECOND) * SECOND
 }
 

@@ -28,7 +28,7 @@ pub(crate) struct Observation {
 }
 
 impl Observation {
-    pub(crate) fn of(machine: &Machine, known: &ReadTargets) -> Self {
+    pub(crate) fn from_machine(machine: &Machine, known: &ReadTargets) -> Self {
         let now = machine.stamp();
         let mut seen = Self {
             now: now.as_nanos(),
@@ -40,7 +40,7 @@ impl Observation {
                 seen.locks.push((*zone, lock));
             }
             for (_, id) in known.tickets.iter().filter(|(of, _)| of == zone) {
-                if let Some(view) = machine.ticket(*zone, *id) {
+                if let Some(view) = machine.ticket_view(*zone, *id) {
                     seen.tickets.push((*zone, *id, view));
                 }
             }
@@ -50,11 +50,11 @@ impl Observation {
                 }
             }
         }
-        seen.in_order()
+        seen.sorted()
     }
 
     /// Sorts the lists whose order is not promised.
-    pub(crate) fn in_order(mut self) -> Self {
+    pub(crate) fn sorted(mut self) -> Self {
         self.tickets.sort_by_key(|(zone, id, _)| (*zone, *id));
         self.sessions.sort_unstable();
         for (_, lock) in &mut self.locks {
@@ -94,7 +94,7 @@ impl Observation {
     }
 
     /// The waiting claims of a lock without an offer.
-    pub(crate) fn line(&self, zone: ZoneId, key: &Key) -> Vec<TicketId> {
+    pub(crate) fn wait_queue(&self, zone: ZoneId, key: &Key) -> Vec<TicketId> {
         let lock = self.lock(zone, key);
         let waiters = lock.iter().flat_map(|lock| &lock.waiters);
         let ids = waiters.map(|waiter| waiter.ticket);
@@ -105,7 +105,7 @@ impl Observation {
 
 /// Whether a selector over labels finds the locks that have some, held or free. Labels are drawn
 /// with two names.
-fn labels_find(
+fn check_label_selectors(
     machine: &Machine,
     zone: ZoneId,
     all: &[LockView],
@@ -125,7 +125,7 @@ fn labels_find(
 
 /// Whether reads at one position of the log agree: a single lock, the list, and `verify`. Also
 /// checks them a moment later by the leader's clock, when more has ended.
-pub(crate) fn reads_agree(
+pub(crate) fn check_reads_agree(
     machine: &Machine,
     known: &ReadTargets,
     later: ClusterTime,
@@ -136,7 +136,7 @@ pub(crate) fn reads_agree(
             ..query::Listing::default()
         };
         let page = query::list(machine, *zone, &listing, later);
-        labels_find(machine, *zone, &page.locks, listing, later)?;
+        check_label_selectors(machine, *zone, &page.locks, listing, later)?;
         for key in &known.keys {
             let lock = query::inspect(machine, *zone, key, later);
             let listed = page.locks.iter().find(|one| one.key == *key);

@@ -1,11 +1,11 @@
 //! Runs the machine and the model, and compares them.
 
 use crate::clients::Clients;
-use crate::event_names::{self, WORDS};
+use crate::event_names::{self, EVENT_NAMES};
 use crate::input::{Input, Kind};
 use crate::invariants::{self, Ledger, Violation};
 use crate::model::Model;
-use crate::observe::{Observation, reads_agree};
+use crate::observe::{Observation, check_reads_agree};
 use crate::seeds::{config, fixed_runner};
 use crate::strategy::{self, RequestSpec, Sender, Step, TimeGap, TimedRequest};
 use core::sync::atomic::AtomicU32;
@@ -25,7 +25,7 @@ use tenure_core::protocol::answer::{Answer, Event, Refusal};
 const ZONES: [ZoneId; 2] = [ZoneId::new(0), ZoneId::new(1)];
 
 /// Limits so low that all of them are reached.
-pub(crate) fn tight() -> Limits {
+pub(crate) fn tight_limits() -> Limits {
     Limits {
         deadlock_visits: 8,
         locks: 14,
@@ -77,7 +77,7 @@ impl World {
         let mut world = Self {
             level,
             limits,
-            machine: Machine::configured(limits, Seed::new(7)).in_cluster(cluster()),
+            machine: Machine::with_limits_and_seed(limits, Seed::new(7)).with_genesis(cluster()),
             model: with_model.then(|| Model::new(limits, &ZONES, level)),
             ledger: Ledger::new(level, limits, &ZONES),
             book: Clients::new(&ZONES, limits.session_window, level),
@@ -87,14 +87,14 @@ impl World {
             met: Coverage::new(),
             told: Vec::new(),
         };
-        world.before = Observation::of(&world.machine, &world.book.known);
-        world.found();
+        world.before = Observation::from_machine(&world.machine, &world.book.known);
+        world.found_cluster();
         world
     }
 
     /// Starts the first leader, and opens a session in each zone. From then on there is no room for
     /// another zone.
-    fn found(&mut self) {
+    fn found_cluster(&mut self) {
         let gap = || TimeGap::Millis(1);
         let open = |zone| RequestSpec::Open {
             sender: Sender::Anonymous,
@@ -136,10 +136,10 @@ impl World {
         let entry = input.entry(self.rounds, self.level);
         self.machine
             .apply(Slot::new(self.slot), &entry, &mut events);
-        self.book.hear(&input.commands, &events);
-        self.meet(input, &events);
+        self.book.on_events(&input.commands, &events);
+        self.count_coverage(input, &events);
         self.told.push((input.clone(), events.clone()));
-        let after = Observation::of(&self.machine, &self.book.known);
+        let after = Observation::from_machine(&self.machine, &self.book.known);
         let settled = self
             .machine
             .next_deadline()
@@ -154,14 +154,14 @@ impl World {
         self.ledger.check(&seen)?;
         let audit = self.machine.audit();
         let shown = || format!("{audit:?}");
-        invariants::hold(audit.is_ok(), "the tables agree", shown)?;
+        invariants::ensure(audit.is_ok(), "the tables agree", shown)?;
         let later = self.machine.stamp().plus(Duration::from_millis(900));
         for at in [self.machine.stamp(), later] {
-            reads_agree(&self.machine, &self.book.known, at)
+            check_reads_agree(&self.machine, &self.book.known, at)
                 .map_err(|shown| Violation("reads of one position agree", shown))?;
         }
         self.compare(input, &events, &after, settled)?;
-        self.book.look(&after, self.ledger.leases());
+        self.book.on_observation(&after, self.ledger.leases());
         self.before = after;
         Ok(())
     }
@@ -188,8 +188,12 @@ impl World {
         let sends_back = leaves_work && has(|it| *it == Answer::Refused(Refusal::Outdated));
         let may_differ = sends_back || model.ends_several_offers(after.now);
         let told = model.apply(input, events, after);
-        let shown = model.observe(&self.book.known).in_order();
-        let agrees = same_events(&told, events).and(same("the model sees the same", &shown, after));
+        let shown = model.observe(&self.book.known).sorted();
+        let agrees = check_same_events(&told, events).and(check_same(
+            "the model sees the same",
+            &shown,
+            after,
+        ));
         if may_differ && agrees.is_err() {
             self.model = None;
             return Ok(());
@@ -198,11 +202,11 @@ impl World {
         let due = self.machine.next_deadline().map(|due| due.as_nanos());
         let is_early = !settled && leaves_work;
         let done = settled == model.is_settled() || is_early;
-        let on_time = !done || !settled || due == model.next_end();
-        invariants::hold(on_time && done, "nothing ends late", || {
+        let on_time = !done || !settled || due == model.next_deadline();
+        invariants::ensure(on_time && done, "nothing ends late", || {
             format!(
                 "an entry is due at {due:?}, and the next end is {:?}",
-                model.next_end()
+                model.next_deadline()
             )
         })
     }
@@ -210,11 +214,11 @@ impl World {
     /// Another server takes over from a snapshot.
     fn restart(&mut self) -> Result<(), Violation> {
         let digest = self.machine.digest();
-        self.machine.open_snapshot();
+        self.machine.begin_snapshot();
         self.machine = restored(&mut self.machine, self.limits);
-        same("a snapshot is the whole", &digest, &self.machine.digest())?;
-        let after = Observation::of(&self.machine, &self.book.known);
-        same("a snapshot is the whole", &self.before, &after)
+        check_same("a snapshot is the whole", &digest, &self.machine.digest())?;
+        let after = Observation::from_machine(&self.machine, &self.book.known);
+        check_same("a snapshot is the whole", &self.before, &after)
     }
 
     fn stamp(&self, gap: &TimeGap) -> u64 {
@@ -223,13 +227,13 @@ impl World {
             TimeGap::Millis(ms) => now + ms * 1_000_000,
             TimeGap::Back(ms) => now.saturating_sub(ms * 1_000_000),
             TimeGap::Waited { nth, minutes, off } => {
-                let came = self.ledger.came(usize::from(*nth)).unwrap_or(now);
+                let came = self.ledger.arrival_time(usize::from(*nth)).unwrap_or(now);
                 let until = came + u64::from(*minutes) * 60_000_000_000;
                 until.saturating_add_signed(i64::from(*off))
             }
             TimeGap::End { nth, off } => {
                 let ends = match &self.model {
-                    Some(model) => model.ends(),
+                    Some(model) => model.deadlines(),
                     None => self
                         .machine
                         .next_deadline()
@@ -243,9 +247,12 @@ impl World {
         }
     }
 
-    fn meet(&mut self, input: &Input, events: &[Event]) {
+    fn count_coverage(&mut self, input: &Input, events: &[Event]) {
         for event in events {
-            *self.met.entry(event_names::word(input, event)).or_default() += 1;
+            *self
+                .met
+                .entry(event_names::event_name(input, event))
+                .or_default() += 1;
         }
     }
 }
@@ -254,7 +261,7 @@ impl World {
 pub(crate) fn restored(machine: &mut Machine, limits: Limits) -> Machine {
     let mut chunks = Vec::new();
     let id = loop {
-        match machine.snapshot_slice(64).expect("one is open") {
+        match machine.write_snapshot_slice(64).expect("one is open") {
             SnapshotSlice::More => {}
             SnapshotSlice::Chunk { bytes, .. } => chunks.push(bytes),
             SnapshotSlice::Done { id, .. } => break id,
@@ -262,33 +269,33 @@ pub(crate) fn restored(machine: &mut Machine, limits: Limits) -> Machine {
     };
     let mut restore = SnapshotRestorer::new(id, limits, Seed::new(machine.applied().get()));
     for chunk in &chunks {
-        restore.chunk(chunk).expect("its own snapshot");
+        restore.read_chunk(chunk).expect("its own snapshot");
     }
     restore.finish().expect("its own snapshot")
 }
 
 /// Compares the events in any order. Only the order of an entry's own commands is promised.
-pub(crate) fn same_events(model: &[Event], machine: &[Event]) -> Result<(), Violation> {
+pub(crate) fn check_same_events(model: &[Event], machine: &[Event]) -> Result<(), Violation> {
     let sorted = |events: &[Event]| {
         let mut lines: Vec<String> = events.iter().map(|event| format!("{event:?}")).collect();
         lines.sort_unstable();
         lines
     };
-    same("the model says the same", &sorted(model), &sorted(machine))
+    check_same("the model says the same", &sorted(model), &sorted(machine))
 }
 
-pub(crate) fn same<T: Eq + core::fmt::Debug>(
+pub(crate) fn check_same<T: Eq + core::fmt::Debug>(
     what: &'static str,
     model: &T,
     machine: &T,
 ) -> Result<(), Violation> {
-    invariants::hold(model == machine, what, || {
+    invariants::ensure(model == machine, what, || {
         format!("\n  model   {model:#?}\n  machine {machine:#?}")
     })
 }
 
 /// An entry and its events, as text.
-fn tell(slot: usize, input: &Input, events: &[Event]) -> String {
+fn format_entry(slot: usize, input: &Input, events: &[Event]) -> String {
     let mut told = format!("{slot} {:?} at {}", input.kind, input.stamp);
     for command in &input.commands {
         told += &format!(
@@ -303,36 +310,38 @@ fn tell(slot: usize, input: &Input, events: &[Event]) -> String {
 }
 
 /// Adds the latest entries to a broken promise.
-pub(crate) fn after_entries(
+pub(crate) fn with_recent_entries(
     Violation(promise, shown): Violation,
     told: &[(Input, Vec<Event>)],
 ) -> Violation {
-    let latest = (1..).zip(told).skip(told.len().saturating_sub(TOLD));
-    let latest = latest.map(|(slot, (input, events))| tell(slot, input, events));
+    let latest = (1..)
+        .zip(told)
+        .skip(told.len().saturating_sub(ENTRIES_SHOWN));
+    let latest = latest.map(|(slot, (input, events))| format_entry(slot, input, events));
     let told = latest.collect::<Vec<_>>().join("\n");
     Violation(promise, format!("{shown}\n{told}"))
 }
 
 /// How many entries are shown before a broken promise.
-const TOLD: usize = 60;
+const ENTRIES_SHOWN: usize = 60;
 
 fn run(level: Level, limits: Limits, with_model: bool, steps: &[Step]) -> Result<World, Violation> {
     let mut world = World::new(level, limits, with_model);
     for step in steps {
         let done = world.step(step);
-        done.map_err(|broken| after_entries(broken, &world.told))?;
+        done.map_err(|broken| with_recent_entries(broken, &world.told))?;
     }
     Ok(world)
 }
 
 /// The entries of a history with their events, which the model has confirmed.
-pub(crate) fn confirmed(limits: Limits, steps: &[Step]) -> Vec<(Input, Vec<Event>)> {
+pub(crate) fn confirmed_history(limits: Limits, steps: &[Step]) -> Vec<(Input, Vec<Event>)> {
     let world = run(Level::LATEST, limits, true, steps);
     let world = world.unwrap_or_else(|Violation(promise, shown)| panic!("{promise}: {shown}"));
     world.told
 }
 
-pub(crate) fn failed(Violation(promise, shown): Violation) -> TestCaseError {
+pub(crate) fn to_test_error(Violation(promise, shown): Violation) -> TestCaseError {
     TestCaseError::fail(format!("{promise}: {shown}"))
 }
 
@@ -342,7 +351,7 @@ pub(crate) fn failed(Violation(promise, shown): Violation) -> TestCaseError {
 fn the_machine_does_what_was_promised() {
     let (histories, dropped) = (AtomicU32::new(0), AtomicU32::new(0));
     proptest!(config(100), |(level in strategy::level(), steps in strategy::steps(1..400))| {
-        let world = run(level, tight(), true, &steps.0).map_err(failed)?;
+        let world = run(level, tight_limits(), true, &steps.0).map_err(to_test_error)?;
         histories.fetch_add(1, Relaxed);
         dropped.fetch_add(u32::from(world.model.is_none()), Relaxed);
     });
@@ -358,8 +367,8 @@ proptest! {
     /// promise is broken meanwhile.
     #[test]
     fn the_promises_hold_while_work_is_left(level in strategy::level(), steps in strategy::steps(1..400)) {
-        let limits = Limits { expiry_batch: 2, ..tight() };
-        run(level, limits, false, &steps.0).map_err(failed)?;
+        let limits = Limits { expiry_batch: 2, ..tight_limits() };
+        run(level, limits, false, &steps.0).map_err(to_test_error)?;
     }
 }
 
@@ -372,16 +381,16 @@ fn every_answer_is_met() {
         let level = [Level::LATEST, Level::FIRST, Level::LATEST, Level::IN_TIME][nth % 4];
         let drawn = strategy::steps(200..300).new_tree(&mut runner);
         let steps = drawn.expect("a drawing").current();
-        let one = run(level, tight(), true, &steps.0);
+        let one = run(level, tight_limits(), true, &steps.0);
         let one = one.unwrap_or_else(|Violation(promise, shown)| panic!("{promise}: {shown}"));
         for (word, count) in one.met {
             *met.entry(word).or_default() += count;
         }
-        if WORDS.iter().all(|word| met.contains_key(*word)) {
+        if EVENT_NAMES.iter().all(|word| met.contains_key(*word)) {
             return;
         }
     }
     let is_missing = |word: &&&str| !met.contains_key(**word);
-    let missing: Vec<_> = WORDS.iter().filter(is_missing).collect();
+    let missing: Vec<_> = EVENT_NAMES.iter().filter(is_missing).collect();
     panic!("{missing:?} never occur, but {met:#?}");
 }

@@ -239,7 +239,10 @@ pub(crate) fn level() -> impl Strategy<Value = Level> {
 
 /// A history, which begins with a crowd.
 pub(crate) fn steps(count: core::ops::Range<usize>) -> impl Strategy<Value = Steps> {
-    let all = (contention::crowd(), vec(step(Contention::Usual), count));
+    let all = (
+        contention::contention_steps(),
+        vec(step(Contention::Usual), count),
+    );
     all.prop_map(|(crowd, rest)| Steps(crowd.into_iter().chain(rest).collect()))
 }
 
@@ -251,7 +254,7 @@ enum Contention {
 
 impl Contention {
     /// How often steps are drawn that end grants and claims which others could meet.
-    const fn ends(self, usual: u32) -> u32 {
+    const fn end_weight(self, usual: u32) -> u32 {
         match self {
             Self::Usual => usual,
             Self::Crowd => usual.div_ceil(8),
@@ -270,7 +273,7 @@ impl fmt::Debug for Steps {
 }
 
 fn step(mood: Contention) -> impl Strategy<Value = Step> {
-    let asks = vec(asked(mood), 1..4);
+    let asks = vec(timed_request(mood), 1..4);
     let batch = (gap(mood), asks).prop_map(|(gap, asks)| Step::Batch { gap, asks });
     prop_oneof![
         24 => batch,
@@ -283,12 +286,12 @@ fn step(mood: Contention) -> impl Strategy<Value = Step> {
 fn gap(mood: Contention) -> impl Strategy<Value = TimeGap> {
     prop_oneof![
         240 => Just(TimeGap::Millis(0)),
-        mood.ends(120) => (1u64..700).prop_map(TimeGap::Millis),
-        mood.ends(60) => (0u8..3, -1i8..2).prop_map(|(nth, off)| TimeGap::End { nth, off }),
-        mood.ends(8) => (0u8..4, 1u8..4, -1i8..2)
+        mood.end_weight(120) => (1u64..700).prop_map(TimeGap::Millis),
+        mood.end_weight(60) => (0u8..3, -1i8..2).prop_map(|(nth, off)| TimeGap::End { nth, off }),
+        mood.end_weight(8) => (0u8..4, 1u8..4, -1i8..2)
             .prop_map(|(nth, minutes, off)| TimeGap::Waited { nth, minutes, off }),
         12 => (1u64..2000).prop_map(TimeGap::Back),
-        mood.ends(6) => (1000u64..8000).prop_map(TimeGap::Millis),
+        mood.end_weight(6) => (1000u64..8000).prop_map(TimeGap::Millis),
         1 => (50_000u64..90_000).prop_map(TimeGap::Millis),
     ]
 }
@@ -303,31 +306,31 @@ fn sender(mood: Contention) -> impl Strategy<Value = Sender> {
     // There are few keys, and a key is free again only after some time.
     prop_oneof![
         24 => Just(Sender::Anonymous),
-        mood.ends(16) => Just(Sender::Named),
+        mood.end_weight(16) => Just(Sender::Named),
         48 => session,
     ]
 }
 
-fn asked(mood: Contention) -> impl Strategy<Value = TimedRequest> {
+fn timed_request(mood: Contention) -> impl Strategy<Value = TimedRequest> {
     let until = prop_oneof![
         12 => Just(None),
         6 => Just(Some(1_000_000_000)),
         2 => (-1i64..2).prop_map(Some),
     ];
-    (ask(mood), until).prop_map(|(ask, until)| TimedRequest { ask, until })
+    (request(mood), until).prop_map(|(ask, until)| TimedRequest { ask, until })
 }
 
 /// The boxes keep what is drawn off the stack, where unoptimized builds have too little room for it.
-fn ask(mood: Contention) -> impl Strategy<Value = RequestSpec> {
+fn request(mood: Contention) -> impl Strategy<Value = RequestSpec> {
     prop_oneof![
-        50 => to_have(mood).boxed(),
-        mood.ends(20) => to_stay(mood).boxed(),
-        mood.ends(24) => to_end(mood).boxed(),
+        50 => acquiring_request(mood).boxed(),
+        mood.end_weight(20) => sustaining_request(mood).boxed(),
+        mood.end_weight(24) => ending_request(mood).boxed(),
     ]
 }
 
 /// Requests of clients that want a lock and meet others.
-fn to_have(mood: Contention) -> impl Strategy<Value = RequestSpec> {
+fn acquiring_request(mood: Contention) -> impl Strategy<Value = RequestSpec> {
     prop_oneof![
         20 => claim(mood).prop_map(RequestSpec::Acquire),
         8 => (sender(mood), 0u8..8, 0u8..8, 0u8..6)
@@ -335,23 +338,23 @@ fn to_have(mood: Contention) -> impl Strategy<Value = RequestSpec> {
         10 => (sender(mood), 0u8..8, vec((0u8..5, 0u8..SHARES), 1..4), 0u8..8)
             .prop_map(|(sender, grant, parts, wait)| RequestSpec::Convert { sender, grant, parts, wait }),
         6 => (0u8..6, server()).prop_map(|(ticket, by)| RequestSpec::Confirm { ticket, by }),
-        7 => (0u8..8, again()).prop_map(|(nth, how)| RequestSpec::Again { nth, how }),
+        7 => (0u8..8, retry_kind()).prop_map(|(nth, how)| RequestSpec::Again { nth, how }),
         2 => (0u8..6).prop_map(|nth| RequestSpec::Forwarded { nth }),
     ]
 }
 
-fn to_stay(mood: Contention) -> impl Strategy<Value = RequestSpec> {
+fn sustaining_request(mood: Contention) -> impl Strategy<Value = RequestSpec> {
     prop_oneof![
         4 => (sender(mood), 0u8..8, proptest::option::of(0u8..4), 0u8..8)
             .prop_map(|(sender, grant, ttl, knows)| RequestSpec::Renew { sender, grant, ttl, knows }),
         3 => open(mood),
         8 => (0u8..8, server()).prop_map(|(session, by)| RequestSpec::KeepAlive { session, by }),
         4 => (0u8..8, server()).prop_map(|(session, by)| RequestSpec::Detach { session, by }),
-        6 => metadata::writing(mood).prop_map(RequestSpec::Write),
+        6 => metadata::write_spec(mood).prop_map(RequestSpec::Write),
         4 => (sender(mood), 0u8..8, 0u8..8, 0u8..12)
             .prop_map(|(sender, grant, key, fence)| RequestSpec::Pass { sender, grant, key, fence }),
-        mood.ends(2) => (0u8..10).prop_map(RequestSpec::Access),
-        1 => (sender(mood), 0u8..WRONGS).prop_map(|(sender, what)| RequestSpec::Wrong { sender, what }),
+        mood.end_weight(2) => (0u8..10).prop_map(RequestSpec::Access),
+        1 => (sender(mood), 0u8..INVALID_KINDS).prop_map(|(sender, what)| RequestSpec::Wrong { sender, what }),
     ]
 }
 
@@ -377,7 +380,7 @@ fn server() -> impl Strategy<Value = Server> {
 }
 
 /// Requests that make room for others.
-fn to_end(mood: Contention) -> impl Strategy<Value = RequestSpec> {
+fn ending_request(mood: Contention) -> impl Strategy<Value = RequestSpec> {
     prop_oneof![
         8 => (sender(mood), 0u8..8, 0u8..8, any::<bool>())
             .prop_map(|(sender, grant, key, all)| RequestSpec::Release { sender, grant, key, all }),
@@ -399,12 +402,12 @@ fn to_end(mood: Contention) -> impl Strategy<Value = RequestSpec> {
 const ZONES: u8 = 40;
 
 /// The number of invalid requests.
-pub(crate) const WRONGS: u8 = 23;
+pub(crate) const INVALID_KINDS: u8 = 23;
 
 /// Commands of servers are less late than this.
 pub(crate) const LATE: u8 = 8;
 
-fn again() -> impl Strategy<Value = RetryKind> {
+fn retry_kind() -> impl Strategy<Value = RetryKind> {
     prop_oneof![
         4 => Just(RetryKind::Same),
         1 => Just(RetryKind::OtherWait),

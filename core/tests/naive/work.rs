@@ -21,8 +21,8 @@ mod strategy;
 
 use crate::event_names;
 use crate::input::{Input, Kind};
-use crate::invariants::{Checked, Violation, hold};
-use crate::run::{Coverage, after_entries, cluster, failed, restored, same};
+use crate::invariants::{Checked, Violation, ensure};
+use crate::run::{Coverage, check_same, cluster, restored, to_test_error, with_recent_entries};
 use crate::seeds::{config, fixed_runner};
 use clients::Clients;
 use ledger::Ledger;
@@ -97,7 +97,9 @@ struct World {
 
 impl World {
     fn new(pace: Pace) -> Self {
-        let new = |seed| Machine::configured(pace.limits(), Seed::new(seed)).in_cluster(cluster());
+        let new = |seed| {
+            Machine::with_limits_and_seed(pace.limits(), Seed::new(seed)).with_genesis(cluster())
+        };
         let mut world = Self {
             pace,
             machine: new(7),
@@ -114,7 +116,7 @@ impl World {
     fn step(&mut self, step: &Step) -> Checked {
         let until = self.machine.stamp().as_nanos() + step.gap_ms * MS;
         if step.begins_snapshot && self.since_snapshot.is_none() {
-            self.twin.open_snapshot();
+            self.twin.begin_snapshot();
             self.since_snapshot = Some(Vec::new());
         }
         if self.pace != Pace::Calm {
@@ -144,14 +146,15 @@ impl World {
         self.machine.apply(slot, &entry, &mut events);
         self.told.push((input.clone(), events.clone()));
         let audit = self.machine.audit();
-        hold(audit.is_ok(), "the tables agree", || format!("{audit:?}"))?;
+        ensure(audit.is_ok(), "the tables agree", || format!("{audit:?}"))?;
         self.twin.apply(slot, &entry, &mut again);
-        same("seeds and snapshots change no event", &events, &again)?;
+        check_same("seeds and snapshots change no event", &events, &again)?;
         self.finish_snapshot(entry)?;
         let items = items_of(&self.machine);
-        self.book.hear(&input, &events, &self.machine, &items);
+        self.book.on_events(&input, &events, &self.machine, &items);
         for event in &events {
-            self.ledger.meet(&event_names::word(&input, event));
+            self.ledger
+                .count_coverage(&event_names::event_name(&input, event));
         }
         if self.pace == Pace::Wild {
             return Ok(());
@@ -173,9 +176,9 @@ impl World {
             let slot = self.twin.applied().next();
             self.twin.apply(slot, entry, &mut Vec::new());
         }
-        self.ledger.meet("continued from a snapshot");
+        self.ledger.count_coverage("continued from a snapshot");
         let [own, twin] = [&self.machine, &self.twin].map(|it| (it.digest(), it.state_hash()));
-        same("a snapshot is the whole", &own, &twin)
+        check_same("a snapshot is the whole", &own, &twin)
     }
 }
 
@@ -193,7 +196,7 @@ fn items_of(machine: &Machine) -> Vec<ItemView> {
             state: None,
             paging: Paging::default(),
         };
-        query::items(
+        query::item_page(
             machine,
             (ZONE, &query),
             &PermittedLocks::ALL,
@@ -210,9 +213,9 @@ fn run(pace: Pace, steps: &[Step]) -> Result<Coverage, Violation> {
     let mut world = World::new(pace);
     for step in steps {
         let done = world.step(step);
-        done.map_err(|broken| after_entries(broken, &world.told))?;
+        done.map_err(|broken| with_recent_entries(broken, &world.told))?;
     }
-    Ok(world.ledger.into_met())
+    Ok(world.ledger.into_coverage())
 }
 
 proptest! {
@@ -220,17 +223,17 @@ proptest! {
 
     #[test]
     fn limits_and_queues_do_what_was_promised(steps in strategy::steps(1..250)) {
-        run(Pace::Calm, &steps).map_err(failed)?;
+        run(Pace::Calm, &steps).map_err(to_test_error)?;
     }
 
     #[test]
     fn limits_and_queues_keep_their_promises_while_work_is_left(steps in strategy::steps(1..250)) {
-        run(Pace::Hurried, &steps).map_err(failed)?;
+        run(Pace::Hurried, &steps).map_err(to_test_error)?;
     }
 
     #[test]
     fn limits_and_queues_stay_sound_beside_all_other_commands(steps in strategy::steps(1..250)) {
-        run(Pace::Wild, &steps).map_err(failed)?;
+        run(Pace::Wild, &steps).map_err(to_test_error)?;
     }
 }
 

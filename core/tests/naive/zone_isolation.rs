@@ -1,7 +1,7 @@
 //! The model has no budget. A zone with little to do behaves as it says, entry for entry, while another
 //! zone works off a backlog (rule 42).
 
-use crate::run::{cluster, confirmed, same_events, tight};
+use crate::run::{check_same_events, cluster, confirmed_history, tight_limits};
 use crate::seeds::fixed_runner;
 use crate::strategy;
 use proptest::strategy::{Strategy, ValueTree};
@@ -50,15 +50,16 @@ fn a_backlog_of_another_zone_changes_no_event() {
     let limits = Limits {
         locks: 100_000,
         expiry_batch: 128,
-        ..tight()
+        ..tight_limits()
     };
     let (mut runner, mut beside_backlog) = (fixed_runner(), 0);
     for _ in 0..8 {
         let steps = strategy::steps(60..80).new_tree(&mut runner);
-        let history = confirmed(limits, &steps.expect("a drawing").current().0);
+        let history = confirmed_history(limits, &steps.expect("a drawing").current().0);
         let zones = limits.zones + 1;
         let limits = Limits { zones, ..limits };
-        let mut machine = Machine::configured(limits, Seed::new(7)).in_cluster(cluster());
+        let mut machine =
+            Machine::with_limits_and_seed(limits, Seed::new(7)).with_genesis(cluster());
         let mut round = 0;
         for (slot, (mut input, expected)) in (1..).zip(history) {
             round += u64::from(input.kind == crate::input::Kind::Lead);
@@ -70,7 +71,7 @@ fn a_backlog_of_another_zone_changes_no_event() {
             machine.apply(Slot::new(slot), &entry, &mut events);
             beside_backlog += usize::from(slot > 2 && events.iter().any(is_of_backlog));
             events.retain(|event| !is_of_backlog(event));
-            let same = same_events(&expected, &events);
+            let same = check_same_events(&expected, &events);
             same.unwrap_or_else(|broken| panic!("slot {slot}: {}", broken.1));
         }
     }

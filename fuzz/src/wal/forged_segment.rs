@@ -16,24 +16,28 @@ const SEAL: u8 = 4;
 const PAD: u8 = 5;
 
 /// Groups of records in which any number may be wrong.
-pub(super) fn strange_segment(draw: &mut Choices<'_>) {
+pub(super) fn check_forged_segment(draw: &mut Choices<'_>) {
     let mut image = DiskImage::fresh();
-    let segment = image.segment(SegmentNo::new(1));
+    let segment = image.segment_mut(SegmentNo::new(1));
     let mut forge = SegmentForger::new(draw, segment.len());
     while !forge.draw.is_empty() && forge.bytes.len() + 6 * SECTOR_BYTES < segment.len() {
-        forge.group();
+        forge.write_group();
     }
     let len = forge.bytes.len();
     segment[..len].copy_from_slice(&forge.bytes);
     if let Ok(tail) = image.recover() {
-        image.settle(&tail);
-        let said = LogContent::of(tail.done().0);
+        image.repair_tail(&tail);
+        let said = LogContent::from_recovered(tail.confirm_durable().0);
         let again = image.recover().expect("what was settled is whole");
-        assert_eq!(LogContent::of(again.done().0), said, "and says the same");
+        assert_eq!(
+            LogContent::from_recovered(again.confirm_durable().0),
+            said,
+            "and says the same"
+        );
     }
 }
 
-fn seed(segment: u64) -> u32 {
+fn checksum_seed(segment: u64) -> u32 {
     let identity = identity();
     let mut hasher = Hasher::new();
     hasher.update(&identity.cluster.0);
@@ -70,40 +74,40 @@ impl<'d, 'a> SegmentForger<'d, 'a> {
             groups: 0,
             start: 0,
             sealed: Vec::new(),
-            before: (0, Vec::new(), 0, seed(0)),
+            before: (0, Vec::new(), 0, checksum_seed(0)),
         };
-        forge.header(len);
+        forge.write_header(len);
         forge
     }
 
     /// The right number, or sometimes another one.
-    fn number(&mut self, honest: u64) -> u64 {
+    fn maybe_wrong_u64(&mut self, honest: u64) -> u64 {
         match self.draw.byte() {
-            strange @ 250.. => self.draw.number() ^ u64::from(strange & 1),
+            strange @ 250.. => self.draw.boundary_number() ^ u64::from(strange & 1),
             _ => honest,
         }
     }
 
-    fn number32(&mut self, honest: usize) -> u32 {
+    fn maybe_wrong_u32(&mut self, honest: usize) -> u32 {
         let honest = u64::try_from(honest).expect("a length fits 64 bits");
-        let [low, _] = split(self.number(honest));
+        let [low, _] = split_u64(self.maybe_wrong_u64(honest));
         low
     }
 
     /// The header of the segment: two copies in one sector.
-    fn header(&mut self, len: usize) {
+    fn write_header(&mut self, len: usize) {
         let mut body = Vec::new();
         body.put_slice(&identity().cluster.0);
         body.put_u64_le(identity().node.get());
         body.put_u64_le(identity().incarnation.get());
         let len = u64::try_from(len).expect("a length fits 64 bits");
         for honest in [1, len, 0, 0] {
-            let number = self.number(honest);
+            let number = self.maybe_wrong_u64(honest);
             body.put_u64_le(number);
         }
-        body.put_u64_le(u64::from(seed(0)));
+        body.put_u64_le(u64::from(checksum_seed(0)));
         for honest in [0, 1, 0] {
-            let number = self.number(honest);
+            let number = self.maybe_wrong_u64(honest);
             body.put_u64_le(number);
         }
         for _ in 0..2 {
@@ -114,10 +118,10 @@ impl<'d, 'a> SegmentForger<'d, 'a> {
             self.bytes.put_slice(&body);
             self.bytes.resize(from + SECTOR_BYTES / 2, 0x5a);
         }
-        self.chain = crc_from(seed(0), &[&self.bytes]);
+        self.chain = crc_from(checksum_seed(0), &[&self.bytes]);
     }
 
-    fn group(&mut self) {
+    fn write_group(&mut self) {
         self.start = if self.groups == 0 {
             0
         } else {
@@ -125,19 +129,23 @@ impl<'d, 'a> SegmentForger<'d, 'a> {
         };
         for _ in 0..self.draw.below(6) {
             let kind = 1 + self.draw.byte() % 3;
-            let payload = if kind == 3 { Vec::new() } else { self.entry() };
-            self.record(kind, &payload);
+            let payload = if kind == 3 {
+                Vec::new()
+            } else {
+                self.entry_payload()
+            };
+            self.write_record(kind, &payload);
         }
-        let seal = self.seal();
+        let seal = self.seal_payload();
         let whole = self.bytes.len() + record_bytes(HEAD_BYTES + seal.len());
         let mut gap = whole.next_multiple_of(SECTOR_BYTES) - whole;
         if gap > 0 {
             if gap < HEAD_BYTES {
                 gap += SECTOR_BYTES;
             }
-            self.record(PAD, &vec![0x5a; gap - HEAD_BYTES]);
+            self.write_record(PAD, &vec![0x5a; gap - HEAD_BYTES]);
         }
-        self.record(SEAL, &seal);
+        self.write_record(SEAL, &seal);
         let start = u64::try_from(self.start).expect("a length fits 64 bits");
         let end = u64::try_from(self.bytes.len()).expect("a length fits 64 bits");
         self.before = (start, std::mem::take(&mut self.sealed), end, self.chain);
@@ -145,36 +153,44 @@ impl<'d, 'a> SegmentForger<'d, 'a> {
     }
 
     /// An entry without commands, or an invalid one.
-    fn entry(&mut self) -> Vec<u8> {
+    fn entry_payload(&mut self) -> Vec<u8> {
         let mut entry = vec![1, self.draw.byte() % 4, 0, 0];
-        let count = self.number32(0);
+        let count = self.maybe_wrong_u32(0);
         entry.put_u32_le(count);
-        entry.put_u64_le(self.draw.number());
+        entry.put_u64_le(self.draw.boundary_number());
         entry.resize(16 - usize::from(self.draw.byte() == 255), 0);
         entry
     }
 
-    fn record(&mut self, kind: u8, payload: &[u8]) {
+    fn write_record(&mut self, kind: u8, payload: &[u8]) {
         let at = self.bytes.len();
         let mut head = Vec::with_capacity(HEAD_BYTES);
         head.put_u32_le(0);
         head.put_slice(&[kind, 0, 1, 0]);
-        let lsn = self.number(u64::try_from(at).expect("a length fits 64 bits"));
+        let lsn = self.maybe_wrong_u64(u64::try_from(at).expect("a length fits 64 bits"));
         head.put_u64_le(lsn);
-        head.put_u32_le(self.number32(payload.len()));
+        head.put_u32_le(self.maybe_wrong_u32(payload.len()));
         head.put_u32_le(0); // the chain, when it is known
-        head.put_u32_le(self.number32(0));
-        head.put_u32_le(self.number32(at - self.start));
+        head.put_u32_le(self.maybe_wrong_u32(0));
+        head.put_u32_le(self.maybe_wrong_u32(at - self.start));
         let about = kind < SEAL;
         for honest in [1, 1, 2, 2, 0] {
-            head.put_u64_le(if about { self.number(honest) } else { 0 });
+            head.put_u64_le(if about {
+                self.maybe_wrong_u64(honest)
+            } else {
+                0
+            });
         }
-        head.put_u64_le(if about { self.draw.number() } else { 0 });
+        head.put_u64_le(if about {
+            self.draw.boundary_number()
+        } else {
+            0
+        });
         let mut body = payload.to_vec();
         body.resize(record_bytes(HEAD_BYTES + payload.len()) - HEAD_BYTES, 0);
         self.chain = crc_from(self.chain, &[&head, &body]);
         head[20..24].copy_from_slice(&self.chain.to_le_bytes());
-        let crc = crc_from(seed(1), &[&head[4..]]);
+        let crc = crc_from(checksum_seed(1), &[&head[4..]]);
         head[..4].copy_from_slice(&crc.to_le_bytes());
         if about {
             self.sealed.put_slice(&head[28..32]); // back
@@ -189,13 +205,13 @@ impl<'d, 'a> SegmentForger<'d, 'a> {
         self.bytes.put_slice(&body);
     }
 
-    fn seal(&mut self) -> Vec<u8> {
+    fn seal_payload(&mut self) -> Vec<u8> {
         let (before_start, before, before_end, before_chain) = self.before.clone();
         let start = u64::try_from(self.start).expect("a length fits 64 bits");
         let mut seal = Vec::new();
         seal.put_u64_le(0);
         for honest in [1, self.groups + 1, 1, start, before_start, before_end] {
-            let number = self.number(honest);
+            let number = self.maybe_wrong_u64(honest);
             seal.put_u64_le(number);
         }
         seal.put_u32_le(before_chain);
@@ -207,13 +223,13 @@ impl<'d, 'a> SegmentForger<'d, 'a> {
             0,
             0,
         ] {
-            let number = self.number32(honest);
+            let number = self.maybe_wrong_u32(honest);
             seal.put_u32_le(number);
         }
         seal.put_slice(&self.sealed);
         for _ in 0..2 * zeros {
-            let number = self.draw.number();
-            seal.put_u32_le(split(number)[0]);
+            let number = self.draw.boundary_number();
+            seal.put_u32_le(split_u64(number)[0]);
         }
         seal.put_slice(&before);
         let check = hash64(&seal[8..]);
@@ -227,7 +243,7 @@ fn record_bytes(len: usize) -> usize {
 }
 
 /// The lower and the upper half.
-fn split(number: u64) -> [u32; 2] {
+fn split_u64(number: u64) -> [u32; 2] {
     let bytes = number.to_le_bytes();
     let half = |from: usize| {
         let half = bytes[from..from + 4].try_into().expect("four bytes");

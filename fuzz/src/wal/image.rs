@@ -33,8 +33,8 @@ pub(super) fn ballot(round: u64) -> Ballot {
 
 /// A superblock that promised ballot 99.
 pub(super) fn superblock() -> DurableSuperblock {
-    let made = superblock::format(identity(), Bytes::new()).done();
-    made.promise(ballot(99), None).done()
+    let made = superblock::format(identity(), Bytes::new()).confirm_durable();
+    made.promise(ballot(99), None).confirm_durable()
 }
 
 #[derive(Clone, Debug)]
@@ -44,34 +44,34 @@ impl DiskImage {
     /// A log with one segment of zeros.
     pub(super) fn fresh() -> Self {
         let mut image = Self(BTreeMap::new());
-        image.segment(SegmentNo::new(1));
+        image.segment_mut(SegmentNo::new(1));
         image
     }
 
     /// The segment with this number. A new one consists of zeros.
-    pub(super) fn segment(&mut self, number: SegmentNo) -> &mut Vec<u8> {
-        let bytes = usize::try_from(SIZES.of(number)).expect("a segment fits memory");
+    pub(super) fn segment_mut(&mut self, number: SegmentNo) -> &mut Vec<u8> {
+        let bytes = usize::try_from(SIZES.segment_bytes(number)).expect("a segment fits memory");
         self.0.entry(number).or_insert_with(|| vec![0; bytes])
     }
 
     /// The bytes of an existing segment.
-    pub(super) fn at(&self, number: SegmentNo) -> &[u8] {
+    pub(super) fn segment_bytes(&self, number: SegmentNo) -> &[u8] {
         &self.0[&number]
     }
 
     /// The number of the last segment, or of the first if there is none.
-    pub(super) fn last(&self) -> SegmentNo {
+    pub(super) fn last_segment(&self) -> SegmentNo {
         let last = self.0.last_key_value();
         last.map_or(SegmentNo::new(1), |(number, _)| *number)
     }
 
-    pub(super) fn lose(&mut self, number: SegmentNo) {
+    pub(super) fn remove_segment(&mut self, number: SegmentNo) {
         self.0.remove(&number);
     }
 
     pub(super) fn store(&mut self, group: &WriteGroup) {
         let at = usize::try_from(group.offset).expect("a segment fits memory");
-        let place = &mut self.segment(group.segment)[at..at + group.bytes.len()];
+        let place = &mut self.segment_mut(group.segment)[at..at + group.bytes.len()];
         assert!(place.iter().all(|byte| *byte == 0), "written only once");
         place.copy_from_slice(&group.bytes);
     }
@@ -80,7 +80,9 @@ impl DiskImage {
         let bytes = self.0.values().map(Vec::len).sum();
         let superblock = superblock();
         let none = Slot::new(0);
-        memory_limit::within(bytes, 4, || self.read(superblock.superblock(), none))
+        memory_limit::with_memory_limit(bytes, 4, || {
+            self.run_recovery(superblock.superblock(), none)
+        })
     }
 
     /// Recovers the log above a snapshot of slot `whole`.
@@ -90,27 +92,28 @@ impl DiskImage {
         whole: Slot,
     ) -> Result<LogTail, LogDamage> {
         let bytes = self.0.values().map(Vec::len).sum();
-        memory_limit::within(bytes, 4, || self.read(superblock, whole))
+        memory_limit::with_memory_limit(bytes, 4, || self.run_recovery(superblock, whole))
     }
 
-    fn read(&self, superblock: &Superblock, whole: Slot) -> Result<LogTail, LogDamage> {
-        let floor = SnapshotFloor::of(superblock, whole, whole).expect("the snapshot is there");
+    fn run_recovery(&self, superblock: &Superblock, whole: Slot) -> Result<LogTail, LogDamage> {
+        let floor =
+            SnapshotFloor::from_snapshots(superblock, whole, whole).expect("the snapshot is there");
         let mut recovery = Recovery::new(superblock, SIZES, floor);
         for (number, bytes) in &self.0 {
             if *number != recovery.next_segment() {
-                return Err(recovery.hole(recovery.next_segment()));
+                return Err(recovery.missing_segment_damage(recovery.next_segment()));
             }
-            recovery.segment(*number, bytes)?;
+            recovery.read_segment(*number, bytes)?;
         }
         recovery.finish()
     }
 
     /// Repairs the end of the log as a server does after a recovery.
-    pub(super) fn settle(&mut self, tail: &LogTail) {
+    pub(super) fn repair_tail(&mut self, tail: &LogTail) {
         if let Some(zero) = tail.zero {
             let from = usize::try_from(zero.offset).expect("a segment fits memory");
             let len = usize::try_from(zero.len).expect("a segment fits memory");
-            self.segment(zero.segment)[from..from + len].fill(0);
+            self.segment_mut(zero.segment)[from..from + len].fill(0);
         }
     }
 }

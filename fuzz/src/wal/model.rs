@@ -23,7 +23,7 @@ pub(super) struct LogContent {
 }
 
 impl LogContent {
-    pub(super) const fn decided(&self) -> Slot {
+    pub(super) const fn last_decided_slot(&self) -> Slot {
         self.decided
     }
 
@@ -34,7 +34,7 @@ impl LogContent {
         self
     }
 
-    pub(super) fn of(recovered: RecoveredState) -> Self {
+    pub(super) fn from_recovered(recovered: RecoveredState) -> Self {
         Self {
             decided: recovered.decided,
             accepted: recovered.accepted,
@@ -54,7 +54,7 @@ pub(super) struct ModelLog {
 }
 
 /// The value of a slot in a ballot's round. Round 0 means the decided value.
-fn value(slot: u64, round: u64) -> Entry {
+fn entry_for(slot: u64, round: u64) -> Entry {
     let len = match (slot * 7 + round * 3) % 16 {
         0 => 0,
         1 => 6000,
@@ -71,7 +71,7 @@ fn value(slot: u64, round: u64) -> Entry {
 impl ModelLog {
     fn new() -> Self {
         let image = DiskImage::fresh();
-        let (_, writer) = image.recover().expect("nothing is a log").done();
+        let (_, writer) = image.recover().expect("nothing is a log").confirm_durable();
         Self {
             image,
             groups: Vec::new(),
@@ -83,14 +83,14 @@ impl ModelLog {
     }
 
     /// A log with records, groups, trailing seals and restarts.
-    pub(super) fn written(draw: &mut Choices<'_>) -> Self {
+    pub(super) fn random(draw: &mut Choices<'_>) -> Self {
         let mut log = Self::new();
         let (mut decided, mut held) = (0, BTreeSet::new());
         for _ in 0..draw.below(STEPS_MAX) {
             let slot = decided + 1 + u64::try_from(draw.below(SLOTS_AHEAD)).expect("it is small");
             match draw.byte() {
                 0..=39 => log.sync(),
-                40..=55 => log.trail(),
+                40..=55 => log.write_trailing_seal(),
                 56..=71 => log.restart(),
                 72..=103 => {
                     let whole = (decided + 1..=slot).all(|slot| held.contains(&slot));
@@ -104,13 +104,13 @@ impl ModelLog {
                     held.insert(slot);
                     log.append(Record::Decided {
                         slot: Slot::new(slot),
-                        entry: value(slot, 0),
+                        entry: entry_for(slot, 0),
                     });
                 }
                 choice => {
                     held.insert(slot);
                     let round = 1 + u64::from(choice % 4);
-                    log.append(accepted(round, slot));
+                    log.append(accepted_record(round, slot));
                 }
             }
         }
@@ -131,17 +131,17 @@ impl ModelLog {
 
     fn sync(&mut self) {
         if let Some(group) = self.writer.seal() {
-            self.keep(group);
+            self.store_group(group);
         }
     }
 
-    fn trail(&mut self) {
+    fn write_trailing_seal(&mut self) {
         if let Some(group) = self.writer.trailing_seal() {
-            self.keep(group);
+            self.store_group(group);
         }
     }
 
-    fn keep(&mut self, group: WriteGroup) {
+    fn store_group(&mut self, group: WriteGroup) {
         self.image.store(&group);
         self.groups.push(group);
         self.records.push(std::mem::take(&mut self.gathered));
@@ -149,14 +149,14 @@ impl ModelLog {
 
     /// Removes the segments without entries above slot `upto`. Returns the changed superblock.
     pub(super) fn truncate(&mut self, upto: Slot) -> Superblock {
-        let first = self.writer.first_needed(upto);
+        let first = self.writer.first_needed_segment(upto);
         for number in (1..first.get()).map(SegmentNo::new) {
-            self.image.lose(number);
+            self.image.remove_segment(number);
         }
         self.writer.forget_before(first);
         superblock()
             .truncate(first, upto)
-            .done()
+            .confirm_durable()
             .superblock()
             .clone()
     }
@@ -164,13 +164,16 @@ impl ModelLog {
     fn restart(&mut self) {
         self.sync();
         let tail = self.image.recover().expect("what was synced is whole");
-        let (recovered, writer) = tail.done();
-        assert_eq!(LogContent::of(recovered), self.says(self.groups.len()));
-        self.go_on(self.groups.len(), writer);
+        let (recovered, writer) = tail.confirm_durable();
+        assert_eq!(
+            LogContent::from_recovered(recovered),
+            self.expected_content(self.groups.len())
+        );
+        self.continue_after(self.groups.len(), writer);
     }
 
     /// Drops all but the first `groups` groups, and continues with `writer`.
-    pub(super) fn go_on(&mut self, groups: usize, writer: LogWriter) {
+    pub(super) fn continue_after(&mut self, groups: usize, writer: LogWriter) {
         self.groups.truncate(groups);
         self.records.truncate(groups);
         self.writer = writer;
@@ -178,28 +181,30 @@ impl ModelLog {
     }
 
     /// Adds a record above all others, and a trailing seal.
-    pub(super) fn add_one_more(&mut self, said: &LogContent) {
+    pub(super) fn append_sealed_record(&mut self, said: &LogContent) {
         let slot = said.accepted.last().map_or(said.decided, |last| last.slot);
-        self.append(accepted(98, slot.get() + 1));
+        self.append(accepted_record(98, slot.get() + 1));
         self.sync();
-        self.trail();
+        self.write_trailing_seal();
     }
 
-    fn until(&self, groups: usize) -> impl Iterator<Item = &Record> {
+    fn records_in_groups(&self, groups: usize) -> impl Iterator<Item = &Record> {
         self.records[..groups].iter().flatten()
     }
 
     /// The content of the first groups, computed in a simple and slow way.
-    pub(super) fn says(&self, groups: usize) -> LogContent {
-        let hints = self.until(groups).filter_map(|record| match record {
-            Record::DecidedHint { upto } => Some(*upto),
-            Record::Accepted { .. } | Record::Decided { .. } => None,
-        });
+    pub(super) fn expected_content(&self, groups: usize) -> LogContent {
+        let hints = self
+            .records_in_groups(groups)
+            .filter_map(|record| match record {
+                Record::DecidedHint { upto } => Some(*upto),
+                Record::Accepted { .. } | Record::Decided { .. } => None,
+            });
         let decided = hints.max().unwrap_or_default();
-        let slots = self.until(groups).filter_map(slot_of);
+        let slots = self.records_in_groups(groups).filter_map(slot_of);
         let open: BTreeSet<Slot> = slots.filter(|slot| *slot > decided).collect();
         let accepted = open.into_iter().map(|slot| {
-            let (ballot, entry) = self.best(groups, slot).expect("it has a record");
+            let (ballot, entry) = self.winning_value(groups, slot).expect("it has a record");
             RecoveredEntry {
                 slot,
                 ballot,
@@ -213,17 +218,21 @@ impl ModelLog {
     }
 
     /// The value that counts for a slot: the decided one, or else that of the highest ballot.
-    fn best(&self, groups: usize, slot: Slot) -> Option<(Option<Ballot>, Entry)> {
-        let values = self.until(groups).filter_map(|record| match record {
-            Record::Accepted {
-                ballot,
-                slot: at,
-                entry,
-                ..
-            } if *at == slot => Some((Some(*ballot), entry)),
-            Record::Decided { slot: at, entry } if *at == slot => Some((None, entry)),
-            Record::Accepted { .. } | Record::Decided { .. } | Record::DecidedHint { .. } => None,
-        });
+    fn winning_value(&self, groups: usize, slot: Slot) -> Option<(Option<Ballot>, Entry)> {
+        let values = self
+            .records_in_groups(groups)
+            .filter_map(|record| match record {
+                Record::Accepted {
+                    ballot,
+                    slot: at,
+                    entry,
+                    ..
+                } if *at == slot => Some((Some(*ballot), entry)),
+                Record::Decided { slot: at, entry } if *at == slot => Some((None, entry)),
+                Record::Accepted { .. } | Record::Decided { .. } | Record::DecidedHint { .. } => {
+                    None
+                }
+            });
         let best = values.max_by_key(|(ballot, _)| (ballot.is_none(), *ballot));
         best.map(|(ballot, entry)| (ballot, entry.clone()))
     }
@@ -232,18 +241,18 @@ impl ModelLog {
     pub(super) fn check_loads(&self, said: &LogContent) {
         let mut next = Slot::new(1);
         while next <= said.decided {
-            let mut plan = self.writer.index().plan(next, said.decided);
+            let mut plan = self.writer.index().plan_read(next, said.decided);
             while let Some(piece) = plan.next_piece() {
                 let from = usize::try_from(piece.offset).expect("a segment fits memory");
                 let len = usize::try_from(piece.len).expect("a segment fits memory");
-                let bytes = &self.image.at(piece.segment)[from..from + len];
-                plan.take(&piece, bytes)
+                let bytes = &self.image.segment_bytes(piece.segment)[from..from + len];
+                plan.collect_entries(&piece, bytes)
                     .expect("what was recovered is whole");
             }
             let entries = plan.finish();
             assert!(!entries.is_empty(), "slot {next} is decided");
             for entry in entries {
-                let best = self.best(self.groups.len(), next);
+                let best = self.winning_value(self.groups.len(), next);
                 let (_, expected) = best.expect("what is loaded was written");
                 assert_eq!(entry, expected, "slot {next}");
                 next = next.next();
@@ -252,12 +261,12 @@ impl ModelLog {
     }
 }
 
-fn accepted(round: u64, slot: u64) -> Record {
+fn accepted_record(round: u64, slot: u64) -> Record {
     Record::Accepted {
         ballot: ballot(round),
         base: Slot::new(0),
         slot: Slot::new(slot),
-        entry: value(slot, round),
+        entry: entry_for(slot, round),
     }
 }
 

@@ -2,10 +2,10 @@
 
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
-use tenure_core::base::hash::hash64_after;
+use tenure_core::base::hash::hash64_seeded;
 use tenure_sim::mutants;
 use tenure_sim::run::replay::RunCase;
-use tenure_sim::run::report::{Failure, Totals, commit, cpu_time, keep_panics};
+use tenure_sim::run::report::{Failure, Totals, capture_panics, cpu_time, source_commit};
 use tenure_sim::run::shrink::shrink;
 use tenure_sim::run::trace::Verbosity;
 use tenure_sim::scenario::Scenario;
@@ -45,7 +45,7 @@ fn main() -> ExitCode {
     }
     if arguments.peek().is_some_and(|first| first == "search") {
         arguments.next();
-        return searched(arguments).unwrap_or_else(|problem| {
+        return run_search(arguments).unwrap_or_else(|problem| {
             eprintln!("{problem}\n\n{USAGE}");
             ExitCode::from(2)
         });
@@ -67,13 +67,13 @@ fn parse(mut arguments: impl Iterator<Item = String>) -> Result<Options, String>
         match argument.as_str() {
             "--scenario" => {
                 let name = value()?;
-                let found = Scenario::named(&name);
+                let found = Scenario::from_name(&name);
                 options.scenario = Some(found.ok_or(format!("no scenario is called {name}"))?);
             }
-            "--for" => options.time = Some(seconds(&value()?)?),
-            "--cpu" => options.cpu = Some(seconds(&value()?)?),
-            "--seeds" => options.count = Some(number(&value()?)?),
-            "--from" => options.from = Some(number(&value()?)?),
+            "--for" => options.time = Some(parse_seconds(&value()?)?),
+            "--cpu" => options.cpu = Some(parse_seconds(&value()?)?),
+            "--seeds" => options.count = Some(parse_number(&value()?)?),
+            "--from" => options.from = Some(parse_number(&value()?)?),
             "--trace" => options.print = Verbosity::All,
             "--transcript" => options.print = Verbosity::Words,
             "--json" => options.json = true,
@@ -81,27 +81,28 @@ fn parse(mut arguments: impl Iterator<Item = String>) -> Result<Options, String>
             "--shrink" => options.shrink = true,
             "--replay" => options.replay = Some(value()?),
             "--keep-going" => options.keep_going = true,
-            other => options.seeds.push(number(other)?),
+            other => options.seeds.push(parse_number(other)?),
         }
     }
     Ok(options)
 }
 
 /// Runs `cargo sim search`.
-fn searched(mut arguments: impl Iterator<Item = String>) -> Result<ExitCode, String> {
-    keep_panics();
+fn run_search(mut arguments: impl Iterator<Item = String>) -> Result<ExitCode, String> {
+    capture_panics();
     let (mut bounds, mut json, mut whole) = (Bounds::default(), false, false);
     while let Some(argument) = arguments.next() {
         let mut value = || arguments.next().ok_or(format!("{argument} wants a value"));
         match argument.as_str() {
-            "--ballots" => bounds.ballots = number(&value()?)?,
-            "--commands" => bounds.commands = number(&value()?)?,
-            "--signs" => bounds.signs = number(&value()?)?,
-            "--crashes" => bounds.crashes = number(&value()?)?,
-            "--for" => bounds.time = seconds(&value()?)?,
+            "--ballots" => bounds.ballots = parse_number(&value()?)?,
+            "--commands" => bounds.commands = parse_number(&value()?)?,
+            "--signs" => bounds.signs = parse_number(&value()?)?,
+            "--crashes" => bounds.crashes = parse_number(&value()?)?,
+            "--for" => bounds.time = parse_seconds(&value()?)?,
             "--lie" => {
                 let name = value()?;
-                bounds.lie = Some(InjectedBug::named(&name).ok_or(format!("{name} is no lie"))?);
+                bounds.lie =
+                    Some(InjectedBug::from_name(&name).ok_or(format!("{name} is no lie"))?);
             }
             "--json" => json = true,
             "--whole" => whole = true,
@@ -110,12 +111,12 @@ fn searched(mut arguments: impl Iterator<Item = String>) -> Result<ExitCode, Str
         }
     }
     let found = search::search(&bounds);
-    search::report(&found, cpu_time(), json);
+    search::print_result(&found, cpu_time(), json);
     let is_short = whole && !found.is_whole;
     Ok(ExitCode::from(u8::from(found.broken.is_some() || is_short)))
 }
 
-fn number(text: &str) -> Result<u64, String> {
+fn parse_number(text: &str) -> Result<u64, String> {
     let parsed = match text.strip_prefix("0x") {
         Some(digits) => u64::from_str_radix(digits, 16),
         None => text.parse(),
@@ -123,8 +124,8 @@ fn number(text: &str) -> Result<u64, String> {
     parsed.map_err(|_| format!("{text} is no number"))
 }
 
-fn seconds(text: &str) -> Result<Duration, String> {
-    number(text.strip_suffix('s').unwrap_or(text)).map(Duration::from_secs)
+fn parse_seconds(text: &str) -> Result<Duration, String> {
+    parse_number(text.strip_suffix('s').unwrap_or(text)).map(Duration::from_secs)
 }
 
 /// In a hunt one seed in so many also runs the scenarios of [`EXTRA`]. Turns of their own would give
@@ -149,18 +150,18 @@ fn scenario_of(index: u64) -> Scenario {
 }
 
 fn run(options: &Options) -> Result<ExitCode, String> {
-    keep_panics();
+    capture_panics();
     if options.shrink {
         return shrink_one(options);
     }
     let began = Instant::now();
     let mut totals = Totals::default();
-    let commit = commit();
+    let commit = source_commit();
     let print = options.print;
     for seed in &options.seeds {
         let scenario = options.scenario.unwrap_or(Scenario::Swarm);
         if let Some(failure) = totals.run(scenario, *seed, print) {
-            tell(failure, &commit);
+            print_failure(failure, &commit);
         }
     }
     if let Some(path) = &options.replay {
@@ -170,9 +171,9 @@ fn run(options: &Options) -> Result<ExitCode, String> {
             return Ok(ExitCode::from(1));
         }
     } else if options.seeds.is_empty() {
-        hunt(options, &mut totals, &commit, began);
+        run_seeds(options, &mut totals, &commit, began);
     }
-    Ok(finish(options, &totals))
+    Ok(print_totals(options, &totals))
 }
 
 fn read_case(path: &str) -> Result<RunCase, String> {
@@ -193,12 +194,12 @@ fn shrink_one(options: &Options) -> Result<ExitCode, String> {
         return Ok(ExitCode::SUCCESS);
     };
     eprintln!("after {} runs: {}", small.runs, small.broken.text);
-    print!("{}", small.case.to_toml(&commit()));
+    print!("{}", small.case.to_toml(&source_commit()));
     Ok(ExitCode::from(1))
 }
 
-fn hunt(options: &Options, totals: &mut Totals, commit: &str, began: Instant) {
-    let base = options.from.unwrap_or_else(fresh);
+fn run_seeds(options: &Options, totals: &mut Totals, commit: &str, began: Instant) {
+    let base = options.from.unwrap_or_else(fresh_seed);
     let time = match (
         options.time,
         options.cpu.is_some() || options.count.is_some(),
@@ -213,13 +214,13 @@ fn hunt(options: &Options, totals: &mut Totals, commit: &str, began: Instant) {
         if began.elapsed() >= time || cpu_time() >= cpu {
             break;
         }
-        let seed = hash64_after(base, &index.to_le_bytes());
+        let seed = hash64_seeded(base, &index.to_le_bytes());
         let scenario = options.scenario.unwrap_or_else(|| scenario_of(index));
         let has_extra = options.scenario.is_none() && (index + 1).is_multiple_of(EXTRA_EVERY);
         let extra = EXTRA.into_iter().filter(|_| has_extra);
         for scenario in std::iter::once(scenario).chain(extra) {
             if let Some(failure) = totals.run(scenario, seed, Verbosity::No) {
-                tell(failure, commit);
+                print_failure(failure, commit);
                 if !options.keep_going {
                     return;
                 }
@@ -230,21 +231,21 @@ fn hunt(options: &Options, totals: &mut Totals, commit: &str, began: Instant) {
 
 /// A seed that was never used before. Only the start of a hunt uses it, and each seed of a hunt is
 /// printed.
-fn fresh() -> u64 {
+fn fresh_seed() -> u64 {
     let since = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH);
     let nanos = since.map_or(0, |since| since.as_nanos());
-    hash64_after(u64::from(std::process::id()), &nanos.to_le_bytes())
+    hash64_seeded(u64::from(std::process::id()), &nanos.to_le_bytes())
 }
 
-fn tell(failure: &Failure, commit: &str) {
+fn print_failure(failure: &Failure, commit: &str) {
     eprintln!("{}", failure.text);
-    println!("{}", failure.command(commit));
+    println!("{}", failure.replay_command(commit));
 }
 
-fn finish(options: &Options, totals: &Totals) -> ExitCode {
+fn print_totals(options: &Options, totals: &Totals) -> ExitCode {
     let cpu = cpu_time();
     if options.json {
-        println!("{}", totals.json(cpu));
+        println!("{}", totals.to_json(cpu));
     } else if options.print == Verbosity::No {
         println!(
             "{} seeds, {} requests answered, {} elections, {:.1} simulated s, {:.1} CPU s, trace {:016x}",
@@ -257,7 +258,7 @@ fn finish(options: &Options, totals: &Totals) -> ExitCode {
         );
         println!("{}", totals.marks_report());
     }
-    let never = totals.never();
+    let never = totals.marks_never_hit();
     if options.all_marks && !never.is_empty() {
         eprintln!("marks that these seeds never hit: {}", never.join(" "));
         return ExitCode::from(1);

@@ -2,7 +2,9 @@
 //! `tests/transcripts`. `cargo transcripts --accept` writes the pages.
 
 use std::process::ExitCode;
-use tenure_sim::scripted::scripts::{BUGS, PAGES, TranscriptStatus, accept, compare};
+use tenure_sim::scripted::scripts::{
+    BUGS, PAGES, TranscriptStatus, compare_transcript, write_transcript,
+};
 
 fn main() -> ExitCode {
     let mut arguments = std::env::args().skip(1);
@@ -16,7 +18,11 @@ fn main() -> ExitCode {
     };
     let mut failed = false;
     for page in PAGES.iter().chain(BUGS) {
-        let verdict = if writes { accept(page) } else { compare(page) };
+        let verdict = if writes {
+            write_transcript(page)
+        } else {
+            compare_transcript(page)
+        };
         match verdict {
             Ok(TranscriptStatus::Same) => {}
             Ok(TranscriptStatus::Written) => println!("{}: written", page.name),

@@ -110,12 +110,12 @@ impl CallHistory {
     }
 
     /// An operator asks to take a grant, which may end at any time from now on.
-    pub fn on_taken(&mut self, key: &Key, called: Nanos, fence: Fence) {
+    pub fn on_force(&mut self, key: &Key, called: Nanos, fence: Fence) {
         self.on_release(usize::MAX, key, called, fence);
     }
 
     /// All calls. Those without an answer are last.
-    pub fn take(&mut self) -> Vec<Call> {
+    pub fn take_all(&mut self) -> Vec<Call> {
         let mut calls = std::mem::take(&mut self.done);
         calls.extend(std::mem::take(&mut self.open).into_values());
         calls

@@ -17,7 +17,7 @@ enum RequestIdentity {
     Session(SessionId, u64),
 }
 
-fn identity(command: &Command) -> RequestIdentity {
+fn request_identity(command: &Command) -> RequestIdentity {
     match command.client {
         RetryIdentity::None => RequestIdentity::CommandId(command.command_id),
         RetryIdentity::Key(id) => RequestIdentity::Key(command.zone, id),
@@ -43,7 +43,7 @@ enum Effect {
     Opened(u128),
 }
 
-fn effect(answer: &Answer) -> Option<Effect> {
+fn effect_of(answer: &Answer) -> Option<Effect> {
     match answer {
         Answer::Granted(grant) if !grant.replayed => Some(Effect::Granted(grant.fence.get())),
         Answer::Queued { ticket, .. } => Some(Effect::Queued(ticket.get())),
@@ -54,14 +54,14 @@ fn effect(answer: &Answer) -> Option<Effect> {
 
 impl DedupChecker {
     /// Whether this is a remembered answer to a retry, which changes nothing.
-    pub fn is_retold(
+    pub fn is_replayed_answer(
         &mut self,
         command: &Command,
         answer: &Answer,
         errors: &mut Violations,
     ) -> bool {
         errors.check(
-            !self.questions.contains(&identity(command)),
+            !self.questions.contains(&request_identity(command)),
             "a dry run changes nothing",
             || format!("{command:?} was answered {answer:?}"),
         );
@@ -79,7 +79,7 @@ impl DedupChecker {
         if !ends {
             return false;
         }
-        let identity = identity(command);
+        let identity = request_identity(command);
         let Some(before) = self.ends.get(&identity) else {
             self.ends.insert(identity, answer.clone());
             return false;
@@ -92,14 +92,14 @@ impl DedupChecker {
 
     /// Whether a request is refused for the first time. When the refusal is repeated from memory,
     /// its reason may be gone.
-    pub fn is_refused_first(&mut self, command: &Command) -> bool {
-        self.refused.insert(identity(command))
+    pub fn is_first_refusal(&mut self, command: &Command) -> bool {
+        self.refused.insert(request_identity(command))
     }
 
     /// A client asks for a dry run. Without a name it can't be told from a real command.
     pub fn on_dry_run(&mut self, command: &Command) {
         if command.client != RetryIdentity::None {
-            self.questions.insert(identity(command));
+            self.questions.insert(request_identity(command));
         }
     }
 
@@ -112,10 +112,10 @@ impl DedupChecker {
         stamp: ClusterTime,
         errors: &mut Violations,
     ) {
-        let Some(effect) = effect(answer) else {
+        let Some(effect) = effect_of(answer) else {
             return;
         };
-        let identity = identity(command);
+        let identity = request_identity(command);
         if let Some((before, when)) = self.effects.get(&identity) {
             let window = Duration::from_millis(DEDUPE_MS);
             let remembered = match identity {

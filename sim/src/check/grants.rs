@@ -133,13 +133,13 @@ impl GrantChecker {
                 fence,
                 ttl_ms: Some(ttl_ms),
                 ..
-            } => doubt(&mut self.leases, *fence, slot, after(stamp, *ttl_ms)),
+            } => record_possible_end(&mut self.leases, *fence, slot, after_ms(stamp, *ttl_ms)),
             Operation::Detach { session } => {
-                doubt(
+                record_possible_end(
                     &mut self.sessions,
                     *session,
                     slot,
-                    after(stamp, GRACE_MS_MIN),
+                    after_ms(stamp, GRACE_MS_MIN),
                 );
             }
             _ => {}
@@ -147,26 +147,26 @@ impl GrantChecker {
     }
 
     /// A client got this answer, decided at `slot`.
-    pub fn on_told(&mut self, slot: Slot, answer: &Answer, errors: &mut Violations) {
+    pub fn on_reply(&mut self, slot: Slot, answer: &Answer, errors: &mut Violations) {
         match answer {
             Answer::Granted(grant) => self.on_granted(slot, grant, errors),
             Answer::Renewed { fence, ttl_ms, .. } => {
-                let until = after(self.stamp(slot), *ttl_ms);
-                promise(&mut self.leases, *fence, slot, until);
-                self.overlaps_no_grant(*fence, errors);
+                let until = after_ms(self.stamp(slot), *ttl_ms);
+                record_promised_end(&mut self.leases, *fence, slot, until);
+                self.check_no_overlap(*fence, errors);
             }
             Answer::SessionOpened { session, ttl_ms } => {
                 // A retry gets the same answer, and does not prolong the session. The session's
                 // number contains the slot in which it began.
                 let began = Slot::new(u64::try_from(session.get() >> 12).unwrap_or(u64::MAX));
-                let until = after(self.stamp(began), *ttl_ms);
-                promise(&mut self.sessions, *session, began, until);
+                let until = after_ms(self.stamp(began), *ttl_ms);
+                record_promised_end(&mut self.sessions, *session, began, until);
             }
             Answer::KeptAlive {
                 session, ttl_ms, ..
             } => {
-                let until = after(self.stamp(slot), *ttl_ms);
-                promise(&mut self.sessions, *session, slot, until);
+                let until = after_ms(self.stamp(slot), *ttl_ms);
+                record_promised_end(&mut self.sessions, *session, slot, until);
             }
             _ => {}
         }
@@ -182,7 +182,7 @@ impl GrantChecker {
         let claims = self.claims.get(&grant.holder);
         let is_asked = claims.is_some_and(|claims| {
             let mut claims = claims.iter().filter(|claim| claim.slot <= slot);
-            claims.any(|claim| self.is_for(claim, grant))
+            claims.any(|claim| self.is_grant_for_claim(claim, grant))
         });
         errors.check(is_asked, "what is granted was asked for", || {
             format!("{grant:?} at {slot}, asked for were {claims:?}")
@@ -199,13 +199,13 @@ impl GrantChecker {
             fences.insert(grant.fence);
         }
         self.told.insert(grant.fence, told);
-        self.rises(grant.fence, slot, errors);
-        self.overlaps_no_grant(grant.fence, errors);
+        self.check_fence_order(grant.fence, slot, errors);
+        self.check_no_overlap(grant.fence, errors);
     }
 
     /// Whether a grant is what this claim asked for. If the holder converted it meanwhile, only the
     /// locks are compared.
-    fn is_for(&self, claim: &Claim, grant: &Grant) -> bool {
+    fn is_grant_for_claim(&self, claim: &Claim, grant: &Grant) -> bool {
         let Acquire { parts, any, .. } = &claim.acquire;
         let same_mode = |asked: Mode, got: Mode| match (asked, got) {
             (Mode::Permits { n, .. }, Mode::Permits { n: got, .. }) => n == got,
@@ -224,7 +224,7 @@ impl GrantChecker {
     }
 
     /// Checks that fences rise in the order of the log.
-    fn rises(&self, fence: Fence, slot: Slot, errors: &mut Violations) {
+    fn check_fence_order(&self, fence: Fence, slot: Slot, errors: &mut Violations) {
         let before = self.told.range(..fence).next_back();
         let behind = self.told.range((Excluded(fence), Unbounded)).next();
         let is_so = before.is_none_or(|(_, told)| told.slot <= slot)
@@ -236,7 +236,7 @@ impl GrantChecker {
 
     /// Checks that of two grants that exclude each other the first has ended when the second
     /// begins.
-    fn overlaps_no_grant(&self, fence: Fence, errors: &mut Violations) {
+    fn check_no_overlap(&self, fence: Fence, errors: &mut Violations) {
         let Some(told) = self.told.get(&fence) else {
             return;
         };
@@ -275,14 +275,14 @@ impl GrantChecker {
         match (told.life, told.session) {
             (Lifetime::Session, Some(session)) => {
                 let words = self.sessions.get(&session);
-                let until = words.and_then(|words| last(words, None, slot));
+                let until = words.and_then(|words| earliest_end(words, None, slot));
                 is_ended(self.session_ends.get(&session)) || until.is_none_or(|until| until <= now)
             }
             (Lifetime::Session, None) => true,
             (Lifetime::Lease { .. } | Lifetime::Static | Lifetime::Fixed { .. }, _) => {
-                let first = told.left_ms.map(|ms| after(self.stamp(told.slot), ms));
+                let first = told.left_ms.map(|ms| after_ms(self.stamp(told.slot), ms));
                 let words = self.leases.get(&fence);
-                let until = words.map_or(first, |words| last(words, first, slot));
+                let until = words.map_or(first, |words| earliest_end(words, first, slot));
                 until.is_some_and(|until| until <= now)
             }
         }
@@ -294,13 +294,18 @@ impl GrantChecker {
     }
 }
 
-fn after(stamp: ClusterTime, ms: u64) -> ClusterTime {
+fn after_ms(stamp: ClusterTime, ms: u64) -> ClusterTime {
     stamp.plus(Duration::from_millis(ms))
 }
 
 /// A client was told the end of a grant or session. Of two answers at one position the earlier end
 /// counts.
-fn promise<K: Ord>(words: &mut BTreeMap<K, EndBounds>, of: K, slot: Slot, until: ClusterTime) {
+fn record_promised_end<K: Ord>(
+    words: &mut BTreeMap<K, EndBounds>,
+    of: K,
+    slot: Slot,
+    until: ClusterTime,
+) {
     let word = words.entry(of).or_default().entry(slot);
     let word = word.or_insert(EndBound::Promised(until));
     *word = match *word {
@@ -309,7 +314,12 @@ fn promise<K: Ord>(words: &mut BTreeMap<K, EndBounds>, of: K, slot: Slot, until:
     };
 }
 
-fn doubt<K: Ord>(words: &mut BTreeMap<K, EndBounds>, of: K, slot: Slot, until: ClusterTime) {
+fn record_possible_end<K: Ord>(
+    words: &mut BTreeMap<K, EndBounds>,
+    of: K,
+    slot: Slot,
+    until: ClusterTime,
+) {
     let word = words.entry(of).or_default().entry(slot);
     let word = word.or_insert(EndBound::Doubted(until));
     if let EndBound::Doubted(known) = word {
@@ -318,7 +328,7 @@ fn doubt<K: Ord>(words: &mut BTreeMap<K, EndBounds>, of: K, slot: Slot, until: C
 }
 
 /// The earliest end of a grant or session, by all that was known up to `slot`.
-fn last(words: &EndBounds, first: Option<ClusterTime>, slot: Slot) -> Option<ClusterTime> {
+fn earliest_end(words: &EndBounds, first: Option<ClusterTime>, slot: Slot) -> Option<ClusterTime> {
     let known = words.range(..=slot);
     known.fold(first, |until, (_, word)| match *word {
         EndBound::Promised(word) => Some(word),

@@ -36,9 +36,9 @@ use super::votes::VoteChecker;
 use crate::Nanos;
 use crate::run::coverage::{Mark, Marks};
 use bytes::Bytes;
-use claims::{is_asked_for, note_modes};
-use commands::{decode, is_remembered};
-use convert::converts;
+use claims::{is_as_requested, mark_modes};
+use commands::{decode_commands, is_remembered};
+use convert::converted_fence;
 use std::collections::BTreeMap;
 use tenure_core::base::ids::{ChangeId, Fence, Slot, TicketId, ZoneId};
 use tenure_core::base::limits::HISTORY_MAX;
@@ -112,8 +112,8 @@ pub struct History {
 
 impl History {
     /// The shared configuration after the last chosen entry that was read.
-    pub const fn shared(&self) -> &SharedConfig {
-        self.machine.shared()
+    pub const fn shared_config(&self) -> &SharedConfig {
+        self.machine.shared_config()
     }
 
     /// The history of a cluster that begins with `genesis`, and whose machines have `limits`.
@@ -123,7 +123,7 @@ impl History {
                 history: HISTORY_MAX,
                 ..limits
             })
-            .in_cluster(genesis),
+            .with_genesis(genesis),
             limits,
             slots: Vec::new(),
             tickets: BTreeMap::new(),
@@ -163,7 +163,7 @@ struct AnsweredCommand<'a> {
 
 impl History {
     /// The slot of the last entry that was read.
-    pub const fn applied(&self) -> Slot {
+    pub const fn applied_slot(&self) -> Slot {
         Slot::new(self.slots.len() as u64)
     }
 
@@ -178,15 +178,15 @@ impl History {
     }
 
     /// Reads all chosen entries that were not read yet.
-    pub fn advance(
+    pub fn apply_chosen(
         &mut self,
         votes: &VoteChecker,
         beliefs: &mut LeaseValidityChecker,
         errors: &mut Violations,
         marks: &mut Marks,
     ) {
-        while self.applied() < votes.contiguous() {
-            let slot = self.applied().next();
+        while self.applied_slot() < votes.chosen_through() {
+            let slot = self.applied_slot().next();
             let Some(chosen) = votes.chosen(slot) else {
                 return;
             };
@@ -222,11 +222,14 @@ impl History {
             self.locks.on_leader(before, self.stamp);
             self.lateness.on_leader();
         }
-        let commands = decode(entry, errors);
+        let commands = decode_commands(entry, errors);
         self.grants.on_entry(slot, entry.stamp(), commands.values());
-        self.has_work |= commands.values().any(limits_and_queues::is_work);
+        self.has_work |= commands
+            .values()
+            .any(limits_and_queues::is_limit_or_item_command);
         self.rights.on_entry(self.stamp, &commands, errors);
-        self.rights.on_applied(self.stamp, self.machine.shared());
+        self.rights
+            .on_applied(self.stamp, self.machine.shared_config());
         // Forgetting an answer also uses up room in an entry, without an event. Each new key is one more answer to remember.
         let keyed = commands.values().filter(|command| is_remembered(command));
         let mut spent = (remembered + keyed.count()).saturating_sub(self.machine.requests_len());
@@ -237,29 +240,29 @@ impl History {
                 ..
             } = event
             {
-                self.order.on_handed(*to);
+                self.order.on_transferred(*to);
             }
         }
         for event in &events {
-            spent += self.room_of(event);
-            self.is_begun_in_the_open(event, &commands, errors, marks);
-            self.note_work(event, marks);
+            spent += self.budget_cost(event);
+            self.check_zone_open(event, &commands, errors, marks);
+            self.track_work_event(event, marks);
             self.on_event(slot, event, &commands, beliefs, errors, marks);
         }
-        self.note_static(&commands, &events, marks);
-        let room = self.room_after(spent, commands.len());
+        self.track_static_grants(&commands, &events, marks);
+        let room = self.remaining_budget(spent, commands.len());
         self.locks.on_applied(self.stamp, room, errors);
         let entry = (&events[..], self.stamp);
         self.permits.on_applied(entry, &self.locks, errors, marks);
         self.lateness.on_applied(errors);
         for (zone, key) in self.locks.take_touched() {
-            self.reads.on_touched(slot, zone, &key, &self.locks);
+            self.reads.on_holders_changed(slot, zone, &key, &self.locks);
         }
         self.slots.push(AppliedEntry {
             digest: self.machine.digest(),
             stamp: self.stamp,
-            mark: self.machine.shared().mark(),
-            started: self.machine.started(),
+            mark: self.machine.shared_config().version(),
+            started: self.machine.last_leader_start(),
             events,
         });
     }
@@ -277,7 +280,7 @@ impl History {
         match event {
             Event::Answered { command_id, answer } => {
                 let Some(command) = commands.get(command_id) else {
-                    errors.broken(
+                    errors.record(
                         "an answer belongs to a command of its entry",
                         format!("{command_id:?}"),
                     );
@@ -293,10 +296,10 @@ impl History {
             Event::Offered { ticket } => self.order.on_served(*ticket, errors),
             Event::PassedOver { ticket } => {
                 marks.hit(Mark::PassedOver);
-                self.order.on_passed_over(*ticket);
+                self.order.on_skipped(*ticket);
             }
             Event::Ended { ticket, answer } => {
-                self.on_ended(*ticket, answer, beliefs, errors, marks);
+                self.on_ticket_ended(*ticket, answer, beliefs, errors, marks);
             }
             Event::Lost {
                 zone,
@@ -305,17 +308,17 @@ impl History {
                 loss: Loss::Forced(_),
                 ..
             } => {
-                beliefs.on_taken(*zone, *fence, slot);
-                self.on_taken(*zone, keys, *fence, errors);
+                beliefs.on_forced(*zone, *fence, slot);
+                self.on_forced_end(*zone, keys, *fence, errors);
             }
             Event::Lost { zone, fence, .. } => {
                 let place = (*zone, *fence);
-                marks.sometimes(self.locks.is_wanted_back(place), Mark::LostAfterAll);
+                marks.sometimes(self.locks.is_revoked(place), Mark::LostAfterAll);
                 self.locks.on_lost(*zone, *fence, stamp, errors);
                 self.lateness.on_ended(place);
                 marks.hit(Mark::LeaseExpired);
                 errors.check(
-                    !beliefs.believes(errors.now, *zone, *fence),
+                    !beliefs.is_relied_on(errors.now, *zone, *fence),
                     "nothing ends while its holder relies on it",
                     || format!("fence {fence} was lost at slot {slot}"),
                 );
@@ -324,7 +327,7 @@ impl History {
                 zone, fence, until, ..
             } => {
                 marks.hit(Mark::WantedBack);
-                self.on_wanted_back((*zone, *fence), *until, errors);
+                self.on_revoked((*zone, *fence), *until, errors);
             }
             Event::SessionExpired { session } => {
                 self.locks.on_session_expired(*session, stamp, errors);
@@ -336,9 +339,9 @@ impl History {
         }
     }
 
-    fn write_down(&mut self, case: &AnsweredCommand<'_>, errors: &mut Violations) {
+    fn record_answer(&mut self, case: &AnsweredCommand<'_>, errors: &mut Violations) {
         let (command, answer, stamp) = (case.command, case.answer, case.stamp);
-        self.is_done_for_a_caller(case, errors);
+        self.check_effect_allowed(case, errors);
         self.once.on_answer(command, answer, stamp, errors);
         self.locks.on_answer(command, answer, stamp, errors);
         if let Answer::Released {
@@ -364,7 +367,7 @@ impl History {
         } = *answer
         {
             let (place, left_ms) = ((command.zone, fence), remaining_ms.unwrap_or(ttl_ms));
-            self.lateness.on_promised(place, left_ms, errors);
+            self.lateness.on_lease_set(place, left_ms, errors);
         }
     }
 
@@ -376,10 +379,10 @@ impl History {
         marks: &mut Marks,
     ) {
         let command = case.command;
-        if self.once.is_retold(command, case.answer, errors) {
+        if self.once.is_replayed_answer(command, case.answer, errors) {
             return;
         }
-        self.write_down(case, errors);
+        self.record_answer(case, errors);
         match (case.answer, &command.operation) {
             (Answer::Granted(grant), _) if grant.replayed => {
                 marks.hit(Mark::GrantReplayed);
@@ -387,16 +390,16 @@ impl History {
             }
             (Answer::Granted(grant), Operation::Acquire(_)) if self.is_known(grant) => {
                 marks.hit(Mark::Reentered);
-                self.on_entered(command, grant, errors);
+                self.on_reentered(command, grant, errors);
             }
             (Answer::Granted(grant), Operation::Acquire(acquire)) => {
-                self.is_let_in(command, acquire, errors);
-                let got = claims::chosen(acquire, grant);
+                self.check_taints(command, acquire, errors);
+                let got = claims::narrow_to_grant(acquire, grant);
                 self.order
                     .on_granted_at_once(command.zone, (&got, case.stamp), errors);
                 marks.sometimes(grant.parts.count() > 1, Mark::ClaimOfMany);
-                note_modes(&grant.parts, marks);
-                self.note_anonymous(command, grant);
+                mark_modes(&grant.parts, marks);
+                self.track_returnable_grant(command, grant);
                 self.on_granted(grant, true, beliefs, errors);
             }
             (Answer::Queued { ticket, .. }, Operation::Acquire(acquire)) => {
@@ -410,11 +413,11 @@ impl History {
             (Answer::Cancelled { ticket }, _) => self.order.on_ended(*ticket),
             (Answer::KeptAlive { .. }, Operation::Detach { .. }) => marks.hit(Mark::Detached),
             (Answer::Transferred { fence, .. }, _) => {
-                self.is_proved(case, *fence, beliefs, errors);
+                self.check_release_proof(case, *fence, beliefs, errors);
             }
             (Answer::Released { fence, entered, .. }, Operation::Release { .. }) => {
                 marks.sometimes(*entered > 0, Mark::LeftOnce);
-                self.is_proved(case, *fence, beliefs, errors);
+                self.check_release_proof(case, *fence, beliefs, errors);
             }
             (Answer::Refused(refusal @ Refusal::Quota { .. }), _) => {
                 self.on_refused(command, refusal, errors, marks);
@@ -436,14 +439,14 @@ impl History {
                 | Answer::SessionClosed { .. },
                 _,
             ) => {}
-            _ if self.on_worked(case, beliefs, errors, marks) => {}
-            _ => self.on_operated(case, errors, marks),
+            _ if self.on_work_answered(case, beliefs, errors, marks) => {}
+            _ => self.on_other_command(case, errors, marks),
         }
     }
 
     fn on_replayed(&mut self, grant: &Grant, errors: &mut Violations) {
         self.locks.on_replayed(grant);
-        let stands = self.locks.live(grant.zone, grant.fence);
+        let stands = self.locks.live_grant(grant.zone, grant.fence);
         let stands = stands.is_some_and(|live| live.entered == grant.entered);
         errors.check(stands, "a replayed grant still stands", || {
             format!("fence {}", grant.fence)
@@ -451,7 +454,7 @@ impl History {
     }
 
     /// Checks a release: the client had the proof, or the server released a grant that no client was told of.
-    fn is_proved(
+    fn check_release_proof(
         &self,
         case: &AnsweredCommand<'_>,
         fence: Fence,
@@ -464,7 +467,7 @@ impl History {
         let place = (case.command.zone, fence);
         // A server releases grants that no client was told of.
         let unheard = self.owners.contains_key(&place)
-            && !beliefs.believes(errors.now, case.command.zone, fence);
+            && !beliefs.is_relied_on(errors.now, case.command.zone, fence);
         let proved = self.released.contains_key(&place);
         errors.check(
             proved || unheard,
@@ -486,9 +489,9 @@ impl History {
         if self.tickets.contains_key(&ticket) {
             return false;
         }
-        self.is_let_in(command, acquire, errors);
+        self.check_taints(command, acquire, errors);
         self.locks.on_queued(zone, parts);
-        self.waits_for_another(command, acquire, errors);
+        self.check_no_self_wait(command, acquire, errors);
         let claim = PendingClaim {
             command: command.clone(),
             parts: parts.clone(),
@@ -497,7 +500,7 @@ impl History {
         goes_before
     }
 
-    fn on_ended(
+    fn on_ticket_ended(
         &mut self,
         ticket: TicketId,
         answer: &Answer,
@@ -515,7 +518,7 @@ impl History {
                 self.order.on_served(ticket, errors);
                 self.order.on_ended(ticket);
                 if let Some(claim) = &claim {
-                    self.on_entered(&claim.command, grant, errors);
+                    self.on_reentered(&claim.command, grant, errors);
                 }
             }
             Answer::Granted(grant) => {
@@ -525,22 +528,24 @@ impl History {
                 self.order.on_served(ticket, errors);
                 self.order.on_ended(ticket);
                 marks.sometimes(grant.parts.count() > 1, Mark::ClaimOfManyWaited);
-                note_modes(&grant.parts, marks);
-                let old = claim.as_ref().and_then(|claim| converts(&claim.command));
+                mark_modes(&grant.parts, marks);
+                let old = claim
+                    .as_ref()
+                    .and_then(|claim| converted_fence(&claim.command));
                 if let Some(claim) = claim {
                     if old.is_none() {
                         self.rights.on_served(self.stamp, &claim.command, errors);
                     }
-                    self.note_anonymous(&claim.command, grant);
+                    self.track_returnable_grant(&claim.command, grant);
                     errors.check(
-                        is_asked_for(&claim, &grant.parts),
+                        is_as_requested(&claim, &grant.parts),
                         "a grant is what was asked for",
                         || format!("ticket {ticket} of {:?}", claim.command),
                     );
                 }
                 marks.sometimes(old.is_some(), Mark::HadMore);
                 match old {
-                    Some(old) => self.has_more((old, grant), at_once, beliefs, errors),
+                    Some(old) => self.on_upgraded((old, grant), at_once, beliefs, errors),
                     None => self.on_granted(grant, at_once, beliefs, errors),
                 }
             }
@@ -552,8 +557,8 @@ impl History {
                 );
                 // A retry gets the same refusal from memory.
                 if let Some(claim) = &claim {
-                    self.once.is_refused_first(&claim.command);
-                    self.note_entries(&claim.command, refusal, errors, marks);
+                    self.once.is_first_refusal(&claim.command);
+                    self.check_reentry_refusal(&claim.command, refusal, errors, marks);
                 }
                 let is_beyond = matches!(refusal, Refusal::HasCapacity { .. });
                 marks.sometimes(is_beyond, Mark::BeyondCapacity);
@@ -571,15 +576,15 @@ impl History {
         errors: &mut Violations,
     ) {
         self.locks.on_grant(grant, self.stamp, at_once, errors);
-        if let Some(ms) = claims::lives_for(grant) {
+        if let Some(ms) = claims::grant_ttl_ms(grant) {
             let place = (grant.zone, grant.fence);
-            self.lateness.on_promised(place, ms, errors);
+            self.lateness.on_lease_set(place, ms, errors);
         }
         beliefs.on_granted(errors.now, grant, errors);
     }
 
     /// A holder that has the proof asks to release its grant.
-    pub fn on_release_asked(&mut self, now: Nanos, zone: ZoneId, fence: Fence) {
+    pub fn on_release_requested(&mut self, now: Nanos, zone: ZoneId, fence: Fence) {
         self.released.entry((zone, fence)).or_insert(now);
     }
 }

@@ -40,7 +40,7 @@ pub fn is_channel_for(asked: &LockSet, granted: &LockSet) -> bool {
 }
 
 /// The channels whose next item waits for a worker.
-fn ready(items: &[ItemView]) -> BTreeSet<Key> {
+fn ready_channels(items: &[ItemView]) -> BTreeSet<Key> {
     let is_begun = |item: &&ItemView| matches!(item.state, ItemState::Taken | ItemState::Retrying);
     let busy: Vec<&Key> = items
         .iter()
@@ -53,13 +53,13 @@ fn ready(items: &[ItemView]) -> BTreeSet<Key> {
 }
 
 impl ItemChecker {
-    fn open(&self) -> impl Iterator<Item = (&ItemId, &Item)> {
+    fn open_items(&self) -> impl Iterator<Item = (&ItemId, &Item)> {
         self.all.iter().filter(|(_, item)| item.ended.is_none())
     }
 
     /// The most items that a queue can have at present.
-    pub fn most_in(&self, queue: &str) -> usize {
-        let open = self.open();
+    pub fn max_items_in(&self, queue: &str) -> usize {
+        let open = self.open_items();
         open.filter(|(_, it)| it.channel.queue() == queue).count()
     }
 
@@ -103,12 +103,12 @@ impl ItemChecker {
         let item = self.all.get_mut(&id);
         match item.filter(|it| replace && it.ended.is_none() && it.channel == *channel) {
             Some(item) => item.data.push((slot, data.clone())),
-            None => errors.broken("no push is lost", format!("{data:?} went to item {id}")),
+            None => errors.record("no push is lost", format!("{data:?} went to item {id}")),
         }
     }
 
     /// A server answered a client with a grant, decided at `slot`, and perhaps with an item.
-    pub fn on_told(
+    pub fn on_reply(
         &mut self,
         (slot, grant): (Slot, &Grant),
         view: Option<&ItemView>,
@@ -150,23 +150,23 @@ impl ItemChecker {
     }
 
     /// A worker got this channel.
-    pub fn on_taken(&mut self, channel: &Key) {
+    pub fn on_channel_taken(&mut self, channel: &Key) {
         self.overdue.remove(channel);
     }
 
     /// The channels that are ready among these items must get workers before the end.
     pub fn expect_workers(&mut self, items: &[ItemView]) {
-        self.overdue = ready(items);
+        self.overdue = ready_channels(items);
     }
 
     /// Workers were refused for a reason that has nothing to do with the queues.
-    pub fn excuse_workers(&mut self) {
+    pub fn stop_expecting_workers(&mut self) {
         self.overdue.clear();
     }
 
     /// Checks the items that the queues have at the end of a run.
-    pub fn judge(&self, left: &[ItemView], errors: &mut Violations, marks: &mut Marks) {
-        for (id, item) in self.open().filter(|(_, item)| !item.is_outdated) {
+    pub fn check_final(&self, left: &[ItemView], errors: &mut Violations, marks: &mut Marks) {
+        for (id, item) in self.open_items().filter(|(_, item)| !item.is_outdated) {
             let data = item.data.last().map(|(_, data)| data);
             let is_kept = left.iter().any(|it| it.id == *id && data == Some(&it.data));
             errors.check(is_kept, "no push is lost", || {
@@ -174,10 +174,10 @@ impl ItemChecker {
             });
         }
         for view in left {
-            let is_open = self.open().any(|(id, _)| *id == view.id);
+            let is_open = self.open_items().any(|(id, _)| *id == view.id);
             errors.check(is_open, "an item is done once", || format!("{view:?}"));
         }
-        let ready = ready(left);
+        let ready = ready_channels(left);
         let stuck = self.overdue.intersection(&ready).next();
         errors.check(stuck.is_none(), "each item gets a worker", || {
             format!("{stuck:?} among {left:?}")

@@ -43,7 +43,7 @@ mod tests {
 
     /// Lets server 1 move the leadership to server 3 at these seconds, after these changes. Returns
     /// whether a property was violated.
-    fn breaks(moves: &[(u64, u64)]) -> bool {
+    fn is_violation(moves: &[(u64, u64)]) -> bool {
         let (mut places, mut errors) = (PlacementChecker::default(), Violations::default());
         for (second, change) in moves {
             errors.now = second * SECOND;
@@ -55,8 +55,8 @@ mod tests {
 
     #[test]
     fn a_location_that_is_tried_again_soon_failed_or_is_preferred_anew() {
-        assert!(breaks(&[(5, 7), (16, 7)]), "it did not stay there");
-        assert!(!breaks(&[(5, 7), (35, 7)]), "half a minute later");
-        assert!(!breaks(&[(5, 7), (16, 9)]), "it was wanted back");
+        assert!(is_violation(&[(5, 7), (16, 7)]), "it did not stay there");
+        assert!(!is_violation(&[(5, 7), (35, 7)]), "half a minute later");
+        assert!(!is_violation(&[(5, 7), (16, 9)]), "it was wanted back");
     }
 }

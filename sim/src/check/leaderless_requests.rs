@@ -33,7 +33,7 @@ struct BootState {
 pub struct OpenRequests(BTreeMap<NodeId, BootState>);
 
 impl OpenRequests {
-    fn start_of(&mut self, process: &Process) -> &mut BootState {
+    fn boot_state(&mut self, process: &Process) -> &mut BootState {
         self.0.entry(process.node.identity().0).or_default()
     }
 
@@ -43,18 +43,18 @@ impl OpenRequests {
     }
 
     /// A request arrived at a server.
-    pub fn on_asked(&mut self, process: &Process, tag: Tag) {
-        self.start_of(process).open.insert(tag);
+    pub fn on_request(&mut self, process: &Process, tag: Tag) {
+        self.boot_state(process).open.insert(tag);
     }
 
     /// A server learns that the client of a request has disconnected.
-    pub fn on_gone(&mut self, process: &Process, tag: Tag) {
-        self.start_of(process).open.remove(&tag);
+    pub fn on_disconnected(&mut self, process: &Process, tag: Tag) {
+        self.boot_state(process).open.remove(&tag);
     }
 
     /// The answer to a ping arrived at a server.
     pub fn on_pong(&mut self, process: &Process, from: NodeId) {
-        self.start_of(process).unread_pongs.insert(from);
+        self.boot_state(process).unread_pongs.insert(from);
     }
 
     /// A server has run a round at `local`.
@@ -65,7 +65,7 @@ impl OpenRequests {
         errors: &mut Violations,
     ) {
         let (me, _) = process.node.identity();
-        let start = self.start_of(process);
+        let start = self.boot_state(process);
         for tag in outputs.iter().filter_map(ended_request) {
             start.open.remove(&tag);
         }

@@ -35,7 +35,7 @@ impl LeaseEndChecker {
     }
 
     /// A lease was granted or renewed, for `ttl_ms` from now on.
-    pub fn on_promised(&mut self, place: (ZoneId, Fence), ttl_ms: u64, errors: &Violations) {
+    pub fn on_lease_set(&mut self, place: (ZoneId, Fence), ttl_ms: u64, errors: &Violations) {
         let promised = PromisedLease {
             at: errors.now,
             ttl_ms,

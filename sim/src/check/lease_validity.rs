@@ -2,7 +2,7 @@
 //! clock keeps its specification, still believes to hold it.
 
 use super::Violations;
-use super::locks::{compatible, converted};
+use super::locks::{compatible, with_converted_part};
 use crate::Nanos;
 use std::collections::BTreeMap;
 use tenure_core::base::ids::{Fence, Slot, ZoneId};
@@ -10,7 +10,7 @@ use tenure_core::protocol::answer::Grant;
 use tenure_core::protocol::lock_set::{LockSet, Part};
 
 /// Whether two claims ask for the same key in modes that exclude each other.
-fn meets(one: &LockSet, other: &LockSet) -> bool {
+fn is_conflicting(one: &LockSet, other: &LockSet) -> bool {
     let meets = |part: &Part| {
         let same = other.of(&part.key);
         same.is_some_and(|other| !compatible(part.mode, other.mode))
@@ -48,13 +48,13 @@ impl LeaseValidityChecker {
         errors: &mut Violations,
     ) {
         self.held.retain(|_, belief| belief.until > now);
-        if self.is_taken(place.0, place.1) {
+        if self.is_forced(place.0, place.1) {
             return; // only the fence protects the storage from the old holder
         }
         for ((zone, fence), other) in &self.held {
             let same = *fence == place.1 || *zone != place.0;
             errors.check(
-                same || until <= now || !meets(&other.parts, parts),
+                same || until <= now || !is_conflicting(&other.parts, parts),
                 "mutual exclusion in real time",
                 || {
                     format!(
@@ -73,9 +73,9 @@ impl LeaseValidityChecker {
     }
 
     /// The holder asked for a weaker mode, and relies on no more from then on.
-    pub fn on_less(&mut self, place: (ZoneId, Fence), part: &Part) {
+    pub fn on_downgraded(&mut self, place: (ZoneId, Fence), part: &Part) {
         if let Some(belief) = self.held.get_mut(&place) {
-            belief.parts = converted(&belief.parts, part);
+            belief.parts = with_converted_part(&belief.parts, part);
         }
     }
 
@@ -89,7 +89,7 @@ impl LeaseValidityChecker {
     }
 
     /// The latest grant that replaced this one by conversions, or the grant itself.
-    fn last(&self, zone: ZoneId, mut fence: Fence) -> (ZoneId, Fence) {
+    fn latest_replacement(&self, zone: ZoneId, mut fence: Fence) -> (ZoneId, Fence) {
         while let Some(next) = self.replaced.get(&(zone, fence)) {
             fence = *next;
         }
@@ -97,14 +97,15 @@ impl LeaseValidityChecker {
     }
 
     /// An operator took a grant at this position of the log.
-    pub fn on_taken(&mut self, zone: ZoneId, fence: Fence, slot: Slot) {
+    pub fn on_forced(&mut self, zone: ZoneId, fence: Fence, slot: Slot) {
         self.held.remove(&(zone, fence));
         self.taken.insert((zone, fence), slot);
     }
 
     /// Whether an operator took a grant.
-    pub fn is_taken(&self, zone: ZoneId, fence: Fence) -> bool {
-        self.taken.contains_key(&self.last(zone, fence))
+    pub fn is_forced(&self, zone: ZoneId, fence: Fence) -> bool {
+        self.taken
+            .contains_key(&self.latest_replacement(zone, fence))
     }
 
     /// The client believes in its grant until `until`, because of an answer decided at `slot`.
@@ -134,12 +135,12 @@ impl LeaseValidityChecker {
     }
 
     /// The client no longer believes in a grant: it asked to release the lock, or died.
-    pub fn on_stopped(&mut self, zone: ZoneId, fence: Fence) {
-        self.held.remove(&self.last(zone, fence));
+    pub fn on_abandoned(&mut self, zone: ZoneId, fence: Fence) {
+        self.held.remove(&self.latest_replacement(zone, fence));
     }
 
     /// Whether a client believes to hold a grant.
-    pub fn believes(&self, now: Nanos, zone: ZoneId, fence: Fence) -> bool {
+    pub fn is_relied_on(&self, now: Nanos, zone: ZoneId, fence: Fence) -> bool {
         let belief = self.held.get(&(zone, fence));
         belief.is_some_and(|belief| belief.until > now)
     }
@@ -149,7 +150,7 @@ impl LeaseValidityChecker {
     pub fn on_granted(&self, now: Nanos, grant: &Grant, errors: &mut Violations) {
         for ((zone, fence), other) in &self.held {
             let same = *fence == grant.fence || *zone != grant.zone;
-            let stands = !same && other.until > now && meets(&other.parts, &grant.parts);
+            let stands = !same && other.until > now && is_conflicting(&other.parts, &grant.parts);
             errors.check(
                 !stands,
                 "no grant while another client relies on the lock",

@@ -30,7 +30,7 @@ type Rules = BTreeMap<String, Rule>;
 type Counter = (String, Vec<Value>);
 
 /// The counters in which a claim or channel with these pairs counts.
-fn counters(rules: &Rules, pairs: &[(String, Value)]) -> Vec<Counter> {
+fn counters_for(rules: &Rules, pairs: &[(String, Value)]) -> Vec<Counter> {
     let value_of = |(name, wanted): &(String, Option<Value>)| {
         let (_, value) = pairs.iter().find(|(own, _)| own == name)?;
         let fits = wanted.as_ref().is_none_or(|wanted| wanted == value);
@@ -41,13 +41,13 @@ fn counters(rules: &Rules, pairs: &[(String, Value)]) -> Vec<Counter> {
         Some((name.clone(), values?))
     });
     let all: Vec<Counter> = applying.collect();
-    let is_replaced = |name: &str| all.iter().any(|(it, _)| overridden(it) == Some(name));
+    let is_replaced = |name: &str| all.iter().any(|(it, _)| parent_limit(it) == Some(name));
     let counting = all.iter().filter(|(name, _)| !is_replaced(name));
     counting.cloned().collect()
 }
 
 /// The limit that the override with this name belongs to.
-fn overridden(name: &str) -> Option<&str> {
+fn parent_limit(name: &str) -> Option<&str> {
     name.split_once('/').map(|(limit, _)| limit)
 }
 
@@ -91,7 +91,7 @@ impl LimitChecker {
     /// A limit or an override was added, or got another maximum.
     pub fn on_set(&mut self, name: &str, group: &Group, max: Option<u32>) {
         let mut rules = self.rules().clone();
-        let limit = overridden(name).and_then(|limit| rules.get(limit));
+        let limit = parent_limit(name).and_then(|limit| rules.get(limit));
         let mut pairs = limit.map(|limit| limit.pairs.clone()).unwrap_or_default();
         pairs.extend(group.pairs());
         let max = max.unwrap_or(PERMITS_MAX);
@@ -102,7 +102,7 @@ impl LimitChecker {
     /// An override was removed, or a limit with its overrides.
     pub fn on_removed(&mut self, name: &str) {
         let mut rules = self.rules().clone();
-        rules.retain(|other, _| other != name && overridden(other) != Some(name));
+        rules.retain(|other, _| other != name && parent_limit(other) != Some(name));
         self.versions.push(rules);
     }
 
@@ -112,9 +112,9 @@ impl LimitChecker {
     }
 
     /// Whether the limit of a refusal counts a claim with this key, and has the maximum that it tells.
-    pub fn applies(&self, full: &LimitFull, key: &Key) -> bool {
+    pub fn is_valid_refusal(&self, full: &LimitFull, key: &Key) -> bool {
         let rules = self.rules();
-        let mut counters = counters(rules, &key.pairs()).into_iter();
+        let mut counters = counters_for(rules, &key.pairs()).into_iter();
         counters.any(|(name, _)| name == full.limit() && rules[&name].max == full.max)
     }
 
@@ -127,15 +127,15 @@ impl LimitChecker {
         marks: &mut Marks,
     ) {
         self.counted
-            .retain(|(zone, fence), it| locks.keeps_out(*zone, *fence, &it.key));
+            .retain(|(zone, fence), it| locks.is_blocking(*zone, *fence, &it.key));
         let grants = self.grants_in(events);
         let new = grants.iter().filter(|(grant, version)| {
-            locks.keeps_out(grant.zone, grant.fence, grant.key())
-                && self.count(grant, *version, stamp)
+            locks.is_blocking(grant.zone, grant.fence, grant.key())
+                && self.count_grant(grant, *version, stamp)
         });
         let new: Vec<&(&Grant, usize)> = new.collect();
         for (grant, version) in new {
-            self.check((grant.zone, grant.fence), *version, errors, marks);
+            self.check_counters((grant.zone, grant.fence), *version, errors, marks);
         }
         self.first = self.versions.len() - 1;
     }
@@ -171,7 +171,7 @@ impl LimitChecker {
 
     /// Counts a grant in the counters that it has by all versions from this one on. Returns false if
     /// limits do not concern it, or if it is counted already.
-    fn count(&mut self, grant: &Grant, version: usize, since: ClusterTime) -> bool {
+    fn count_grant(&mut self, grant: &Grant, version: usize, since: ClusterTime) -> bool {
         let mut keys = grant.parts.iter().map(|part| &part.key);
         let key = keys.find(|key| key.kind() != KeyKind::Plain);
         let place = (grant.zone, grant.fence);
@@ -183,9 +183,9 @@ impl LimitChecker {
             Value::U32(permits) if name == "_limits" => Some(u64::from(*permits)),
             _ => None,
         });
-        let mut common = counters(self.rules(), &pairs);
+        let mut common = counters_for(self.rules(), &pairs);
         for rules in &self.versions[version..] {
-            let then = counters(rules, &pairs);
+            let then = counters_for(rules, &pairs);
             common.retain(|counter| then.contains(counter));
         }
         let counted = CountedGrant {
@@ -199,7 +199,7 @@ impl LimitChecker {
     }
 
     /// Checks the counters of a new grant, by their highest maxima from this version on.
-    fn check(
+    fn check_counters(
         &self,
         place: (ZoneId, Fence),
         version: usize,
@@ -220,17 +220,17 @@ impl LimitChecker {
             let has_both = has(KeyKind::Limited) && has(KeyKind::Channel);
             marks.sometimes(has_both, Mark::LimitOfBoth);
             marks.sometimes(used == max, Mark::LimitFilled);
-            marks.sometimes(overridden(&counter.0).is_some(), Mark::Overridden);
+            marks.sometimes(parent_limit(&counter.0).is_some(), Mark::Overridden);
         }
     }
 
     /// When the oldest grant for limits or for an item was made, if there is one.
-    pub fn oldest(&self) -> Option<ClusterTime> {
+    pub fn oldest_grant_time(&self) -> Option<ClusterTime> {
         self.counted.values().map(|it| it.since).min()
     }
 
     /// Checks at the end of a run that only grants use permits. Offers for them are long over.
-    pub fn judge(&self, limits: &[LimitView], errors: &mut Violations, marks: &mut Marks) {
+    pub fn check_final(&self, limits: &[LimitView], errors: &mut Violations, marks: &mut Marks) {
         let held: u64 = self.counted.values().map(|it| it.permits).sum();
         for limit in limits {
             errors.check(limit.used <= held, "no permit is lost", || {

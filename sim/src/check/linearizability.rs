@@ -49,7 +49,7 @@ struct SequentialLock {
 
 impl SequentialLock {
     /// The lock after a call; none if the call can't have this answer.
-    fn after(&self, told: &CallOutcome) -> Option<Self> {
+    fn after_call(&self, told: &CallOutcome) -> Option<Self> {
         let mut next = self.clone();
         match told {
             CallOutcome::Granted { fence, mode, kept } => {
@@ -108,7 +108,7 @@ pub fn check(calls: &[Call]) -> Verdict {
 }
 
 /// Removes from reads the grants that no client was told of.
-fn without_unheard(mut calls: Vec<Call>) -> Vec<Call> {
+fn without_undelivered(mut calls: Vec<Call>) -> Vec<Call> {
     let heard: BTreeSet<Fence> = calls
         .iter()
         .filter_map(|call| match call.told {
@@ -128,13 +128,13 @@ fn without_unheard(mut calls: Vec<Call>) -> Vec<Call> {
 
 /// The beginning of a long history: the calls that had ended by some moment, and releases and
 /// conversions that had begun.
-fn beginning(mut calls: Vec<Call>) -> Vec<Call> {
-    calls.sort_by_key(|call| (call.called, end(call)));
+fn history_prefix(mut calls: Vec<Call>) -> Vec<Call> {
+    calls.sort_by_key(|call| (call.called, end_time(call)));
     let Some(until) = calls.get(CALLS_MAX).map(|call| call.called) else {
         return calls;
     };
     calls.retain_mut(|call| {
-        let is_open = end(call) > until;
+        let is_open = end_time(call) > until;
         if is_open {
             call.returned = None;
         }
@@ -147,7 +147,7 @@ fn beginning(mut calls: Vec<Call>) -> Vec<Call> {
     calls
 }
 
-fn end(call: &Call) -> Nanos {
+fn end_time(call: &Call) -> Nanos {
     call.returned.unwrap_or(Nanos::MAX)
 }
 
@@ -158,7 +158,7 @@ struct SearchStep {
 }
 
 fn check_lock(calls: Vec<&Call>) -> Verdict {
-    let calls = without_unheard(beginning(calls.into_iter().cloned().collect()));
+    let calls = without_undelivered(history_prefix(calls.into_iter().cloned().collect()));
     let mut placed = vec![false; calls.len()];
     let mut lock = SequentialLock::default();
     let mut path: Vec<SearchStep> = Vec::new();
@@ -170,9 +170,9 @@ fn check_lock(calls: Vec<&Call>) -> Verdict {
             .into_iter()
             .filter(|call| *call >= from)
             .find_map(|call| {
-                let next = lock.after(&calls[call].told)?;
+                let next = lock.after_call(&calls[call].told)?;
                 placed[call] = true;
-                let is_new = tried.insert((bits(&placed), next.clone()));
+                let is_new = tried.insert((to_bitset(&placed), next.clone()));
                 placed[call] = false;
                 is_new.then_some((call, next))
             });
@@ -216,13 +216,13 @@ fn candidates(calls: &[Call], placed: &[bool]) -> Vec<usize> {
         if calls[call].called > first_end {
             break;
         }
-        first_end = first_end.min(end(&calls[call]));
+        first_end = first_end.min(end_time(&calls[call]));
         all.push(call);
     }
     all
 }
 
-fn bits(placed: &[bool]) -> Vec<u64> {
+fn to_bitset(placed: &[bool]) -> Vec<u64> {
     let word = |part: &[bool]| {
         let bits = part.iter().zip(0..);
         bits.fold(0, |word, (placed, bit)| word | u64::from(*placed) << bit)

@@ -4,7 +4,7 @@ mod convert;
 mod renewals;
 mod sessions;
 
-pub use convert::converted;
+pub use convert::with_converted_part;
 
 use super::Violations;
 use std::collections::{BTreeMap, BTreeSet};
@@ -52,7 +52,7 @@ struct GracePeriod {
 }
 
 impl GracePeriod {
-    fn end(self, deadline: ClusterTime) -> ClusterTime {
+    fn extend_deadline(self, deadline: ClusterTime) -> ClusterTime {
         if deadline > self.alive_after {
             deadline.max(self.until)
         } else {
@@ -68,7 +68,7 @@ struct Session {
 
 impl Session {
     /// The latest end. The remaining life of a session whose client is disconnected is told in whole milliseconds.
-    fn last(&self) -> ClusterTime {
+    fn latest_end(&self) -> ClusterTime {
         after_ms(self.deadline, 1)
     }
 }
@@ -154,7 +154,7 @@ pub fn compatible(a: Mode, b: Mode) -> bool {
 
 impl LockChecker {
     /// An active grant.
-    pub fn live(&self, zone: ZoneId, fence: Fence) -> Option<&LiveGrant> {
+    pub fn live_grant(&self, zone: ZoneId, fence: Fence) -> Option<&LiveGrant> {
         self.live.get(&(zone, fence))
     }
 
@@ -168,7 +168,7 @@ impl LockChecker {
     }
 
     /// Whether a grant holds this lock, or was lost and keeps other clients out.
-    pub fn keeps_out(&self, zone: ZoneId, fence: Fence, key: &Key) -> bool {
+    pub fn is_blocking(&self, zone: ZoneId, fence: Fence, key: &Key) -> bool {
         let place = (zone, fence);
         let lost = self.lost.get(&place).map(|lost| &lost.parts);
         let parts = self.live.get(&place).map(|live| &live.parts).or(lost);
@@ -176,14 +176,14 @@ impl LockChecker {
     }
 
     /// The number of keys that are held, or blocked by a lock delay.
-    pub fn standing(&self) -> usize {
+    pub fn occupied_keys(&self) -> usize {
         let live = self.live.values().map(|live| &live.parts);
         let lost = self.lost.values().map(|lost| &lost.parts);
         live.chain(lost).map(LockSet::count).sum()
     }
 
     /// The number of keys that may still have to be cleaned up without an event.
-    pub const fn unsaid(&self) -> usize {
+    pub const fn pending_cleanup_keys(&self) -> usize {
         self.unsaid
     }
 
@@ -198,7 +198,7 @@ impl LockChecker {
     }
 
     /// The number of open sessions.
-    pub fn sessions(&self) -> usize {
+    pub fn session_count(&self) -> usize {
         self.sessions.len()
     }
 
@@ -237,7 +237,7 @@ impl LockChecker {
         parts.iter().any(|part| of(part) == Some(&capacity))
     }
 
-    fn permits(&self, zone: ZoneId, key: &Key) -> u64 {
+    fn permits_in_use(&self, zone: ZoneId, key: &Key) -> u64 {
         let of = |parts: &LockSet| match parts.of(key)?.mode {
             Mode::Permits { n, .. } => Some(u64::from(n)),
             _ => None,
@@ -315,7 +315,7 @@ impl LockChecker {
     }
 
     /// A session entered its grant again, perhaps by a claim with a longer lock delay.
-    pub fn on_entered(&mut self, grant: &Grant) {
+    pub fn on_reentered(&mut self, grant: &Grant) {
         if let Some(live) = self.live.get_mut(&(grant.zone, grant.fence)) {
             (live.entered, live.delay_ms) = (grant.entered, grant.delay_ms);
         }
@@ -356,7 +356,8 @@ impl LockChecker {
                 let deadline = after_ms(stamp, *ttl_ms);
                 let (grace, before) = (self.grace, self.before);
                 let known = self.sessions.get(session);
-                let is_alive = known.is_none_or(|known| grace.end(known.last()) > before);
+                let is_alive =
+                    known.is_none_or(|known| grace.extend_deadline(known.latest_end()) > before);
                 errors.check(is_alive, "the dead are not renewed", || {
                     format!("session {session}, {known:?}, kept alive after {before:?}")
                 });
@@ -410,14 +411,14 @@ impl LockChecker {
     }
 
     /// An operator revoked a grant: it ends at `last` at the latest.
-    pub fn on_wanted_back(
+    pub fn on_revoked(
         &mut self,
         (zone, fence): (ZoneId, Fence),
         last: ClusterTime,
         errors: &mut Violations,
     ) {
         let Some(live) = self.live.get_mut(&(zone, fence)) else {
-            errors.broken("only a current grant is revoked", format!("fence {fence}"));
+            errors.record("only a current grant is revoked", format!("fence {fence}"));
             return;
         };
         let is_earlier = live.last.is_none_or(|before| last <= before);
@@ -431,12 +432,13 @@ impl LockChecker {
     }
 
     /// Whether the time of a revoked grant is over, though it may not be swept yet.
-    pub fn is_over(&self, live: &LiveGrant, stamp: ClusterTime) -> bool {
-        live.last.is_some_and(|last| self.grace.end(last) <= stamp)
+    pub fn is_past_revocation(&self, live: &LiveGrant, stamp: ClusterTime) -> bool {
+        live.last
+            .is_some_and(|last| self.grace.extend_deadline(last) <= stamp)
     }
 
     /// Whether an operator revoked an active grant.
-    pub fn is_wanted_back(&self, place: (ZoneId, Fence)) -> bool {
+    pub fn is_revoked(&self, place: (ZoneId, Fence)) -> bool {
         let live = self.live.get(&place);
         live.is_some_and(|live| live.last.is_some())
     }
@@ -450,15 +452,15 @@ impl LockChecker {
         errors: &mut Violations,
     ) {
         let Some(live) = self.live.remove(&(zone, fence)) else {
-            errors.broken("only what stands is lost", format!("fence {fence}"));
+            errors.record("only what stands is lost", format!("fence {fence}"));
             return;
         };
         self.touch(zone, &live.parts);
-        self.keep((zone, fence), &live, stamp);
+        self.begin_lock_delay((zone, fence), &live, stamp);
         // An expired grant holds nothing, though its end may be reported later.
         let session = live.session.and_then(|id| self.sessions.get(&id));
         let is_session_over =
-            session.is_none_or(|session| self.grace.end(session.deadline) <= stamp);
+            session.is_none_or(|session| self.grace.extend_deadline(session.deadline) <= stamp);
         errors.check(
             is_session_over || live.last.is_some_and(|last| stamp >= last),
             "a living session keeps its locks unless they are revoked",
@@ -475,7 +477,7 @@ impl LockChecker {
     }
 
     /// Keeps other clients out of a lost grant for as long as its lock delay.
-    fn keep(&mut self, place: (ZoneId, Fence), live: &LiveGrant, stamp: ClusterTime) {
+    fn begin_lock_delay(&mut self, place: (ZoneId, Fence), live: &LiveGrant, stamp: ClusterTime) {
         if live.delay_ms > 0 {
             let (parts, until) = (live.parts.clone(), after_ms(stamp, live.delay_ms));
             self.lost.insert(place, LostGrant { parts, until });
@@ -483,7 +485,7 @@ impl LockChecker {
     }
 
     /// An operator took a grant.
-    pub fn on_taken(
+    pub fn on_forced(
         &mut self,
         zone: ZoneId,
         fence: Fence,
@@ -496,7 +498,7 @@ impl LockChecker {
         });
         if let Some(live) = live {
             self.touch(zone, &live.parts);
-            self.keep((zone, fence), &live, stamp);
+            self.begin_lock_delay((zone, fence), &live, stamp);
             if let Some(session) = live.session {
                 self.taken.entry(session).or_default().insert(fence);
             }
@@ -504,8 +506,8 @@ impl LockChecker {
     }
 
     /// The number of grants that operators took or revoked in the session of an active grant.
-    pub fn taken_beside(&self, zone: ZoneId, fence: Fence) -> Option<usize> {
-        let session = self.live(zone, fence)?.session?;
+    pub fn forced_in_session(&self, zone: ZoneId, fence: Fence) -> Option<usize> {
+        let session = self.live_grant(zone, fence)?.session?;
         Some(self.taken.get(&session).map_or(0, BTreeSet::len))
     }
 
@@ -513,7 +515,7 @@ impl LockChecker {
     /// gone, unless that room was used up too (rule 42).
     pub fn on_applied(&mut self, stamp: ClusterTime, room: usize, errors: &mut Violations) {
         let grace = self.grace;
-        let over = |_: &_, lost: &mut LostGrant| grace.end(lost.until) <= stamp;
+        let over = |_: &_, lost: &mut LostGrant| grace.extend_deadline(lost.until) <= stamp;
         for (_, lost) in self.lost.extract_if(.., over) {
             self.unsaid += lost.parts.count();
         }
@@ -531,7 +533,7 @@ impl LockChecker {
             );
         }
         for ((zone, key), capacity) in std::mem::take(&mut self.permitted) {
-            let taken = self.permits(zone, &key);
+            let taken = self.permits_in_use(zone, &key);
             errors.check(
                 taken <= u64::from(capacity),
                 "no more permits than the capacity",
@@ -544,7 +546,7 @@ impl LockChecker {
         if unsaid == room {
             return;
         }
-        let late = |deadline: ClusterTime| grace.end(deadline) < stamp;
+        let late = |deadline: ClusterTime| grace.extend_deadline(deadline) < stamp;
         let is_over = |live: &LiveGrant| match live.last {
             // The end of a renewed grant is told in whole milliseconds.
             Some(last) => {
@@ -559,7 +561,7 @@ impl LockChecker {
             format!("{first:?} is overdue at {stamp:?}")
         });
         let mut sessions = self.sessions.iter();
-        let first = sessions.find(|(_, session)| late(session.last()));
+        let first = sessions.find(|(_, session)| late(session.latest_end()));
         errors.check(first.is_none(), "sessions end in time", || {
             format!("{first:?} is overdue at {stamp:?}")
         });

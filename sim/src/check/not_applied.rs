@@ -65,7 +65,7 @@ pub struct NotAppliedChecker {
 
 impl NotAppliedChecker {
     /// A server received a request.
-    pub fn on_asked(&mut self, (node, boot): (NodeId, Boot), tag: Tag, request: &Request) {
+    pub fn on_request(&mut self, (node, boot): (NodeId, Boot), tag: Tag, request: &Request) {
         if let Some(name) = RequestIdentity::of_request(request) {
             let place = (node, boot, name);
             *self.taken.entry(place.clone()).or_default() += 1;
@@ -74,7 +74,7 @@ impl NotAppliedChecker {
     }
 
     /// A server learned that a client disconnected, when `last` was the last chosen slot.
-    pub fn on_gone(&mut self, tag: Tag, last: Slot) {
+    pub fn on_disconnected(&mut self, tag: Tag, last: Slot) {
         if let Some((_, _, RequestIdentity::Holder(holder))) = self.asked.remove(&tag) {
             self.gone.insert(holder, last);
         }
@@ -86,7 +86,7 @@ impl NotAppliedChecker {
     }
 
     /// The last chosen slot when the client of this claim disconnected, if it did.
-    pub fn gone_at(&self, holder: &Bytes) -> Option<Slot> {
+    pub fn disconnected_at(&self, holder: &Bytes) -> Option<Slot> {
         self.gone.get(holder).copied()
     }
 
@@ -126,7 +126,7 @@ impl NotAppliedChecker {
 
     /// A command took effect for the first time. Checks that the client was not told that nothing
     /// was changed.
-    pub fn on_done(&mut self, command: &Command, errors: &mut Violations) {
+    pub fn on_applied(&mut self, command: &Command, errors: &mut Violations) {
         let CommandId { node, boot, .. } = command.command_id;
         let Some(name) = RequestIdentity::of_command(command) else {
             return;

@@ -63,7 +63,7 @@ impl PromiseChecker {
     }
 
     /// The server tells a candidate, or by an acknowledgement a leader, that it promised `ballot`.
-    pub fn on_say_promise(&mut self, server: usize, ballot: Ballot, errors: &mut Violations) {
+    pub fn on_promise_sent(&mut self, server: usize, ballot: Ballot, errors: &mut Violations) {
         self.said = self.said.max(ballot);
         errors.check(
             ballot <= self.durable,
@@ -86,7 +86,7 @@ impl PromiseChecker {
     /// The server tells a candidate what it accepted. All that it reports about one ballot, in
     /// whatever parts, starts and repetitions, must agree with its disk image, which only grows,
     /// and with what was proposed. So the reports also agree with each other.
-    pub fn on_say_part(
+    pub fn on_promise_part_sent(
         &self,
         server: usize,
         part: &PromisePart<'_>,
@@ -129,7 +129,7 @@ impl PromiseChecker {
     }
 
     /// The server tells a leader that it accepted all slots in (base, upto] under `ballot`.
-    pub fn on_say_accepted(
+    pub fn on_accepted_sent(
         &mut self,
         server: usize,
         ballot: Ballot,
@@ -137,7 +137,7 @@ impl PromiseChecker {
         votes: &VoteChecker,
         errors: &mut Violations,
     ) {
-        self.on_say_promise(server, ballot, errors);
+        self.on_promise_sent(server, ballot, errors);
         let mut slot = base.max(self.decided).next();
         while slot <= upto {
             // An entry that is known to be decided counts as accepted under any ballot (rule 2).
@@ -173,7 +173,7 @@ impl PromiseChecker {
     }
 
     /// The server lost its disk. Its earlier promises still count.
-    pub fn lose(&mut self) {
+    pub fn on_disk_lost(&mut self) {
         *self = Self {
             is_lost: true,
             ..Self::default()
@@ -181,13 +181,13 @@ impl PromiseChecker {
     }
 
     /// Whether the disk image has an entry for this slot, or a snapshot above it.
-    pub fn holds(&self, slot: Slot) -> bool {
+    pub fn has_slot(&self, slot: Slot) -> bool {
         slot <= self.snapshot.max(self.recovered) || self.image.contains_key(&slot)
     }
 
     /// Whether the disk image has all that is chosen up to here, or may have had it before the disk
     /// was lost.
-    pub fn has_all(&self, upto: Slot, votes: &VoteChecker) -> bool {
+    pub fn has_all_chosen(&self, upto: Slot, votes: &VoteChecker) -> bool {
         if self.is_lost {
             return true;
         }
@@ -218,7 +218,7 @@ impl PromiseChecker {
     }
 
     /// A record became durable on the disk image.
-    pub fn on_image(&mut self, slot: Slot, ballot: Option<Ballot>, entry: &Entry) {
+    pub fn on_record_durable(&mut self, slot: Slot, ballot: Option<Ballot>, entry: &Entry) {
         let held = self.image.entry(slot).or_insert((ballot, entry.hash()));
         let outranks = match (ballot, held.0) {
             (None, _) => true,

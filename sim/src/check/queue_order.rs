@@ -45,13 +45,13 @@ pub struct QueueOrderChecker {
 
 impl QueueOrderChecker {
     /// The number of queue entries in use.
-    pub fn waiting(&self) -> usize {
+    pub fn entry_count(&self) -> usize {
         let parts = self.of_ticket.values().map(|(_, _, parts)| parts);
         parts.map(LockSet::count).sum()
     }
 
     /// The number of keys that a waiting ticket asks for.
-    pub fn keys_of(&self, ticket: TicketId) -> usize {
+    pub fn key_count(&self, ticket: TicketId) -> usize {
         let known = self.of_ticket.get(&ticket);
         known.map_or(0, |(_, _, parts)| parts.count())
     }
@@ -113,7 +113,7 @@ impl QueueOrderChecker {
     }
 
     /// A holder transferred its lock to this ticket, past all other waiters.
-    pub fn on_handed(&mut self, ticket: TicketId) {
+    pub fn on_transferred(&mut self, ticket: TicketId) {
         self.served.insert(ticket);
     }
 
@@ -124,7 +124,7 @@ impl QueueOrderChecker {
 
     /// The client of a ticket is disconnected. Others go before it, and it may go before them when
     /// it is back.
-    pub fn on_passed_over(&mut self, ticket: TicketId) {
+    pub fn on_skipped(&mut self, ticket: TicketId) {
         self.served.remove(&ticket);
         self.any.remove(&ticket);
         self.away.insert(ticket);
@@ -139,7 +139,7 @@ impl QueueOrderChecker {
         if !self.served.insert(ticket) || self.away.contains(&ticket) {
             return;
         }
-        let passed = |part: &Part| self.passed(*zone, &part.key, (*turn, part.mode));
+        let passed = |part: &Part| self.first_overtaken(*zone, &part.key, (*turn, part.mode));
         if self.any.contains(&ticket) {
             let passed = parts.iter().all(|part| passed(part).is_some());
             errors.check(!passed, "first come, first served", || {
@@ -157,7 +157,12 @@ impl QueueOrderChecker {
 
     /// The first earlier waiter that a claim with this position and mode would delay. Earlier
     /// waiters with compatible modes do not count: the same release serves both.
-    fn passed(&self, zone: ZoneId, key: &Key, (turn, mode): (QueueKey, Mode)) -> Option<QueueKey> {
+    fn first_overtaken(
+        &self,
+        zone: ZoneId,
+        key: &Key,
+        (turn, mode): (QueueKey, Mode),
+    ) -> Option<QueueKey> {
         let line = self.lines.get(&(zone, key.clone()))?;
         let mut before = line.range(..turn);
         let passed = before.find(|(_, other)| !compatible(mode, **other))?;
@@ -174,7 +179,7 @@ impl QueueOrderChecker {
     ) {
         let newest = TicketId::new(u64::MAX);
         let turn = QueueKey::of(acquire, came, newest);
-        self.overtakes_no_claim((zone, &acquire.parts), turn, errors);
+        self.check_no_overtaking((zone, &acquire.parts), turn, errors);
     }
 
     /// A holder got a stronger mode at once. Checks that it delays no earlier conversion.
@@ -184,17 +189,17 @@ impl QueueOrderChecker {
         errors: &mut Violations,
     ) {
         let turn = QueueKey::of_conversion(came, TicketId::new(u64::MAX));
-        self.overtakes_no_claim((zone, parts), turn, errors);
+        self.check_no_overtaking((zone, parts), turn, errors);
     }
 
-    fn overtakes_no_claim(
+    fn check_no_overtaking(
         &self,
         (zone, parts): (ZoneId, &LockSet),
         turn: QueueKey,
         errors: &mut Violations,
     ) {
         for part in parts.iter() {
-            let passed = self.passed(zone, &part.key, (turn, part.mode));
+            let passed = self.first_overtaken(zone, &part.key, (turn, part.mode));
             errors.check(passed.is_none(), "first come, first served", || {
                 format!("{:?} was granted at once past {passed:?}", part.key)
             });

@@ -21,7 +21,7 @@ pub struct ReadChecker {
 
 impl ReadChecker {
     /// An entry changed the holders of `key`.
-    pub fn on_touched(&mut self, slot: Slot, zone: ZoneId, key: &Key, locks: &LockChecker) {
+    pub fn on_holders_changed(&mut self, slot: Slot, zone: ZoneId, key: &Key, locks: &LockChecker) {
         let now = locks.holders(zone, key);
         let then = self.holders.entry((zone, key.clone())).or_default();
         if then.last().is_none_or(|(_, before)| *before != now) {
@@ -43,7 +43,7 @@ impl ReadChecker {
         }
     }
 
-    fn at(&self, slot: Slot, zone: ZoneId, key: &Key) -> &[Fence] {
+    fn holders_at(&self, slot: Slot, zone: ZoneId, key: &Key) -> &[Fence] {
         let Some(then) = self.holders.get(&(zone, key.clone())) else {
             return &[];
         };
@@ -70,7 +70,7 @@ impl ReadChecker {
                 )
             },
         );
-        let held = self.at(slot, zone, &view.key);
+        let held = self.holders_at(slot, zone, &view.key);
         let mut told: Vec<Fence> = view.holders.iter().map(|holder| holder.fence).collect();
         told.sort_unstable();
         // A grant past its deadline is dead, swept or not, and the answer may omit it.
@@ -96,7 +96,7 @@ impl ReadChecker {
             "a read sees what was answered before it",
             || format!("{verdict:?} at {slot}, answers had spoken of {began}"),
         );
-        let held = self.at(slot, zone, &verdict.key);
+        let held = self.holders_at(slot, zone, &verdict.key);
         let is_named = verdict.held.as_ref().is_none_or(|view| {
             view.fence == verdict.fence && verdict.highest >= Some(verdict.fence)
         });

@@ -7,7 +7,7 @@ use crate::Nanos;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tenure_core::base::ids::{Boot, NodeId};
-use tenure_core::base::limits::REQUEST_PATIENCE;
+use tenure_core::base::limits::REQUEST_TIMEOUT;
 use tenure_core::base::time::ClusterTime;
 use tenure_core::node::input::{ClientRequest, Request};
 use tenure_core::protocol::command::{Command, CommandId};
@@ -16,7 +16,7 @@ use tenure_core::protocol::command::{Command, CommandId};
 const SLACK: Duration = Duration::from_secs(1);
 
 /// Whether the time of a request counts from its sending.
-pub fn counts_from_sending(request: &Request) -> bool {
+pub fn is_timed_from_sending(request: &Request) -> bool {
     let is_harmless = matches!(
         request.ask,
         ClientRequest::Renew { .. }
@@ -40,13 +40,13 @@ pub struct DeadlineChecker {
 
 impl DeadlineChecker {
     /// A server received a request.
-    pub fn on_asked(
+    pub fn on_request(
         &mut self,
         (node, boot): (NodeId, Boot),
         request: &Request,
         (sent, arrived): (Nanos, Nanos),
     ) {
-        let is_dated = counts_from_sending(request);
+        let is_dated = is_timed_from_sending(request);
         let begin = if is_dated { sent } else { arrived };
         if let Some(name) = RequestIdentity::of_request(request) {
             let latest = self.begins.entry((node, boot, name)).or_default();
@@ -69,7 +69,7 @@ impl DeadlineChecker {
     }
 
     /// A command took effect at `stamp`, or its answer was repeated.
-    pub fn on_done(&mut self, command: &Command, stamp: ClusterTime, errors: &mut Violations) {
+    pub fn on_applied(&mut self, command: &Command, stamp: ClusterTime, errors: &mut Violations) {
         let Some(name) = RequestIdentity::of_command(command) else {
             return;
         };
@@ -85,7 +85,7 @@ impl DeadlineChecker {
         let began = self.chosen.get(next).map_or(stamp, |(_, stamp)| *stamp);
         let age = stamp.since(began);
         errors.check(
-            age <= REQUEST_PATIENCE + SLACK,
+            age <= REQUEST_TIMEOUT + SLACK,
             "a request that was held back has no late effect",
             || format!("{command:?} took effect after {age:?}"),
         );

@@ -7,7 +7,7 @@ use super::Violations;
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 use tenure_core::base::ids::ChangeId;
-use tenure_core::base::limits::{LEADER_PATIENCE, REQUEST_PATIENCE};
+use tenure_core::base::limits::{LEADERLESS_TIMEOUT, REQUEST_TIMEOUT};
 use tenure_core::base::time::ClusterTime;
 use tenure_core::config::{self, Locks, SharedConfig, Verb};
 use tenure_core::protocol::command::{Command, CommandId, Operation};
@@ -15,7 +15,7 @@ use tenure_core::protocol::key::Key;
 
 /// How long rights may be outdated when a command reaches the log: a server accepts requests for
 /// some time without a leader, and then keeps sending them for some time.
-const LATE: Duration = LEADER_PATIENCE.saturating_add(REQUEST_PATIENCE);
+const LATE: Duration = LEADERLESS_TIMEOUT.saturating_add(REQUEST_TIMEOUT);
 
 /// The rights that were in force, and until when.
 #[derive(Clone, Debug, Default)]
@@ -78,7 +78,7 @@ impl RightsChecker {
 
     /// Records the rights after an entry.
     pub fn on_applied(&mut self, now: ClusterTime, shared: &SharedConfig) {
-        let change = shared.mark().change;
+        let change = shared.version().change;
         if self.last.as_ref().is_some_and(|(last, _)| *last == change) {
             return;
         }
@@ -126,7 +126,7 @@ mod tests {
     }
 
     /// Whether the checker reports a user's change of a lock as forbidden.
-    fn is_found(rights: &RightsChecker, now: ClusterTime, lock: &str) -> bool {
+    fn is_reported(rights: &RightsChecker, now: ClusterTime, lock: &str) -> bool {
         let command_id = CommandId {
             node: NodeId::new(1),
             boot: Boot::new(1),
@@ -153,7 +153,7 @@ mod tests {
         let knobs = Plan::draw(Scenario::Calm, 1).host;
         let (mut shared, mut rights) = (genesis(3, &knobs), RightsChecker::default());
         rights.on_applied(ClusterTime::ZERO, &shared);
-        assert!(is_found(&rights, ClusterTime::ZERO, "a"));
+        assert!(is_reported(&rights, ClusterTime::ZERO, "a"));
         let rule = Rule {
             user: "ann".to_owned(),
             right: Right {
@@ -164,14 +164,14 @@ mod tests {
             },
         };
         for (slot, change) in (1..).zip([Change::Allow(rule.clone()), Change::Disallow(rule)]) {
-            let last = shared.mark().change;
+            let last = shared.version().change;
             let changed = shared.apply(Slot::new(slot), ClusterTime::ZERO, "", last, &change);
             shared = changed.expect("the rules allow it");
             rights.on_applied(ClusterTime::ZERO, &shared);
         }
-        assert!(!is_found(&rights, ClusterTime::ZERO.plus(LATE), "a"));
-        assert!(is_found(&rights, ClusterTime::ZERO, "b"));
+        assert!(!is_reported(&rights, ClusterTime::ZERO.plus(LATE), "a"));
+        assert!(is_reported(&rights, ClusterTime::ZERO, "b"));
         let later = ClusterTime::ZERO.plus(LATE + Duration::from_millis(1));
-        assert!(is_found(&rights, later, "a"));
+        assert!(is_reported(&rights, later, "a"));
     }
 }

@@ -17,9 +17,9 @@ pub struct SnapshotChecker {
 impl SnapshotChecker {
     /// A snapshot is due by the checkers' machine.
     pub fn on_due(&mut self, machine: &mut Machine) {
-        machine.open_snapshot();
+        machine.begin_snapshot();
         loop {
-            match machine.snapshot_slice(usize::MAX) {
+            match machine.write_snapshot_slice(usize::MAX) {
                 Some(SnapshotSlice::Done { id, .. }) => {
                     self.due.insert(id.slot, (id, Some(machine.state_hash())));
                     return;
@@ -32,7 +32,7 @@ impl SnapshotChecker {
 
     /// A server finished or received a snapshot. If an attempt was given up, the next one may be at
     /// any slot, and equals all others of that slot.
-    pub fn on_whole(
+    pub fn on_completed(
         &mut self,
         server: usize,
         id: SnapshotId,
@@ -56,10 +56,10 @@ impl SnapshotChecker {
         machine: &Machine,
         errors: &mut Violations,
     ) {
-        self.on_whole(server, id, false, errors);
+        self.on_completed(server, id, false, errors);
         let known = self.due.get(&id.slot).and_then(|(_, hash)| *hash);
         let is_same = machine.applied() != id.slot
-            || machine.form() == StateScope::Witness
+            || machine.scope() == StateScope::Witness
             || known.is_none_or(|known| known == machine.state_hash());
         errors.check(
             is_same,

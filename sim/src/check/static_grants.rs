@@ -59,7 +59,7 @@ impl StaticGrantChecker {
     }
 
     /// A server answered a client with this grant.
-    pub fn on_told(&mut self, grant: &Grant) {
+    pub fn on_delivered(&mut self, grant: &Grant) {
         if self.claims.remove(&grant.holder).is_some() {
             self.unchecked.insert(grant.holder.clone());
         }

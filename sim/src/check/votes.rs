@@ -67,7 +67,7 @@ impl VoteChecker {
     }
 
     /// Every slot up to here is chosen.
-    pub const fn contiguous(&self) -> Slot {
+    pub const fn chosen_through(&self) -> Slot {
         self.contiguous
     }
 
@@ -77,7 +77,7 @@ impl VoteChecker {
     }
 
     /// How often a leader proposed the value of an earlier ballot again.
-    pub const fn reproposed(&self) -> u64 {
+    pub const fn reproposal_count(&self) -> u64 {
         self.reproposed
     }
 
@@ -166,7 +166,7 @@ impl VoteChecker {
     }
 
     /// Records a proposed stop-sign by the membership that it begins. Returns whether it was known.
-    pub fn knows_stop(&mut self, next: &Membership) -> bool {
+    pub fn record_stop_sign(&mut self, next: &Membership) -> bool {
         let is_known = self.begun.contains(next);
         if !is_known {
             self.begun.push(next.clone());
@@ -219,16 +219,22 @@ impl VoteChecker {
         vote.voters |= 1 << server;
         let Some(membership) = self.epochs.get(&ballot.epoch) else {
             let detail = format!("server {} accepted under {ballot}", server + 1);
-            return errors.broken("an epoch begins with a stop-sign", detail);
+            return errors.record("an epoch begins with a stop-sign", detail);
         };
         let counts = |seat: &&Seat| vote.voters & (1 << index_of(seat.node)) != 0;
         if membership.seats().iter().filter(counts).count() >= membership.quorum() {
-            self.choose(ballot, slot, entry, errors);
+            self.record_chosen(ballot, slot, entry, errors);
         }
     }
 
     /// A stop-sign names the voters above it. When it is chosen, it ends its epoch.
-    fn on_stop(&mut self, ballot: Ballot, slot: Slot, next: &Membership, errors: &mut Violations) {
+    fn on_stop_sign(
+        &mut self,
+        ballot: Ballot,
+        slot: Slot,
+        next: &Membership,
+        errors: &mut Violations,
+    ) {
         let stop = *self.stops.entry(ballot.epoch).or_insert(slot);
         errors.check(stop == slot, "an epoch is stopped once", || {
             format!("epoch {}: at {stop} and at {slot}", ballot.epoch)
@@ -254,7 +260,13 @@ impl VoteChecker {
         });
     }
 
-    fn choose(&mut self, ballot: Ballot, slot: Slot, entry: &Entry, errors: &mut Violations) {
+    fn record_chosen(
+        &mut self,
+        ballot: Ballot,
+        slot: Slot,
+        entry: &Entry,
+        errors: &mut Violations,
+    ) {
         let hash = entry.hash();
         if let Some(chosen) = self.chosen.get_mut(&slot) {
             errors.check(chosen.entry.hash() == hash, "agreement", || {
@@ -291,7 +303,7 @@ impl VoteChecker {
             });
         }
         if let Some(next) = entry.next_membership() {
-            self.on_stop(ballot, slot, &next, errors);
+            self.on_stop_sign(ballot, slot, &next, errors);
         }
         let entry = entry.clone();
         self.chosen.insert(slot, Chosen { ballot, entry });

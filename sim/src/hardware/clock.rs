@@ -28,11 +28,11 @@ impl Clock {
     }
 
     /// Whether the clock runs too fast or too slow.
-    pub const fn drifts(&self) -> bool {
+    pub const fn is_drifting(&self) -> bool {
         self.rate_ppm != 0
     }
 
-    fn source(&self, now: Nanos) -> u64 {
+    fn source_time(&self, now: Nanos) -> u64 {
         let elapsed = i128::from(now.saturating_sub(self.anchor_true));
         let local = elapsed + elapsed * i128::from(self.rate_ppm) / 1_000_000;
         self.anchor_local
@@ -42,14 +42,14 @@ impl Clock {
     /// The time that the clock shows. If its source went back, it stands still, as a host's clock
     /// must.
     pub fn read(&mut self, now: Nanos) -> HostTime {
-        self.read = self.read.max(self.source(now));
+        self.read = self.read.max(self.source_time(now));
         HostTime::from_nanos(self.read)
     }
 
     /// The first moment at which the clock shows at least `local`, if it is not changed before.
-    pub fn when(&self, now: Nanos, local: HostTime) -> Nanos {
+    pub fn true_time_of(&self, now: Nanos, local: HostTime) -> Nanos {
         let wanted = local.as_nanos();
-        if wanted <= self.read.max(self.source(now)) {
+        if wanted <= self.read.max(self.source_time(now)) {
             return now;
         }
         let ahead = i128::from(wanted - self.anchor_local);
@@ -57,41 +57,41 @@ impl Clock {
         self.anchor_true + u64::try_from(elapsed).unwrap_or(0)
     }
 
-    fn anchor(&mut self, now: Nanos) {
-        self.anchor_local = self.source(now);
+    fn reset_anchor(&mut self, now: Nanos) {
+        self.anchor_local = self.source_time(now);
         self.anchor_true = now;
     }
 
     /// Makes the source jump forward.
     pub fn jump(&mut self, now: Nanos, by: Nanos) {
-        self.anchor(now);
+        self.reset_anchor(now);
         self.anchor_local = self.anchor_local.saturating_add(by);
     }
 
     /// Makes the source jump back.
     pub fn step_back(&mut self, now: Nanos, by: Nanos) {
         self.read(now);
-        self.anchor(now);
+        self.reset_anchor(now);
         self.anchor_local = self.anchor_local.saturating_sub(by);
     }
 
     /// Stops the clock until `until`. It goes on from the same time.
     pub fn freeze(&mut self, now: Nanos, until: Nanos) {
-        self.anchor(now);
+        self.reset_anchor(now);
         self.anchor_true = until;
     }
 
     /// Makes the clock keep its specification from now on. If the source had gone back, the clock
     /// goes on from what it shows.
-    pub fn mend(&mut self, now: Nanos, rate_ppm: i64) {
-        self.anchor(now);
+    pub fn repair(&mut self, now: Nanos, rate_ppm: i64) {
+        self.reset_anchor(now);
         self.anchor_local = self.anchor_local.max(self.read);
         self.rate_ppm = rate_ppm;
     }
 
     /// Makes the clock run `rate_ppm` too fast from now on.
     pub fn set_rate(&mut self, now: Nanos, rate_ppm: i64) {
-        self.anchor(now);
+        self.reset_anchor(now);
         self.rate_ppm = rate_ppm;
     }
 }
@@ -114,7 +114,7 @@ mod tests {
         let mut clock = Clock::new(0, 1_000, 0);
         clock.freeze(500, 9_000);
         assert_eq!(clock.read(8_999), HostTime::from_nanos(1_500));
-        assert_eq!(clock.when(600, HostTime::from_nanos(1_502)), 9_004);
+        assert_eq!(clock.true_time_of(600, HostTime::from_nanos(1_502)), 9_004);
         assert_eq!(clock.read(9_004), HostTime::from_nanos(1_504));
     }
 
@@ -122,7 +122,7 @@ mod tests {
     fn when_is_the_moment_at_which_it_shows_it() {
         let mut clock = Clock::new(100, 5_000_000_000, -300);
         let wanted = HostTime::from_nanos(5_010_000_000);
-        let moment = clock.when(100, wanted);
+        let moment = clock.true_time_of(100, wanted);
         assert!(clock.clone().read(moment - 10) < wanted);
         assert!(clock.read(moment) >= wanted);
     }

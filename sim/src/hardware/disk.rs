@@ -30,7 +30,7 @@ struct File {
 }
 
 impl File {
-    fn sector(&self, sector: usize) -> std::ops::Range<usize> {
+    fn sector_range(&self, sector: usize) -> std::ops::Range<usize> {
         let from = sector * ATOM_BYTES;
         from..(from + ATOM_BYTES).min(self.cache.len())
     }
@@ -69,7 +69,7 @@ pub enum CrashMode {
 
 impl CrashMode {
     /// Whether one unsynced change survives a crash.
-    fn keeps(self, rand: &mut Rand) -> bool {
+    fn draw_survival(self, rand: &mut Rand) -> bool {
         match self {
             Self::Lost => false,
             Self::Kept | Self::Cached => true,
@@ -132,13 +132,13 @@ impl Disk {
     }
 
     /// Whether the files may grow by so many bytes. Only growth fails on a full disk.
-    pub fn has_room(&self, bytes: u64) -> bool {
+    pub fn has_space(&self, bytes: u64) -> bool {
         let full = |capacity| self.used().saturating_add(bytes) > capacity;
         !self.capacity.is_some_and(full)
     }
 
     /// Lets the files grow by at most `growth` bytes from now on, or without a limit.
-    pub fn bound(&mut self, growth: Option<u64>) {
+    pub fn limit_growth(&mut self, growth: Option<u64>) {
         self.capacity = growth.map(|growth| self.used() + growth);
     }
 
@@ -166,13 +166,13 @@ impl Disk {
     }
 
     /// The durable content of a file. What it lacks at the end is zeros.
-    pub fn image(&self, file: u64) -> &[u8] {
+    pub fn durable_content(&self, file: u64) -> &[u8] {
         self.files.get(&file).map_or(&[], |file| &file.durable)
     }
 
     /// Whether `bytes` are durable at this offset.
-    pub fn holds(&self, file: u64, offset: usize, bytes: &[u8]) -> bool {
-        let image = self.image(file);
+    pub fn has_durable_bytes(&self, file: u64, offset: usize, bytes: &[u8]) -> bool {
+        let image = self.durable_content(file);
         let end = (offset + bytes.len()).min(image.len());
         let stored = image.get(offset..end).unwrap_or(&[]);
         let (head, zeros) = bytes.split_at(stored.len());
@@ -200,7 +200,7 @@ impl Disk {
             panic!("a host syncs only files that it made");
         };
         let last = from.saturating_add(bytes_max).div_ceil(ATOM_BYTES);
-        let copy = |sector: &usize| (*sector, held.cache[held.sector(*sector)].to_vec());
+        let copy = |sector: &usize| (*sector, held.cache[held.sector_range(*sector)].to_vec());
         let sectors = held
             .dirty
             .range(from / ATOM_BYTES..last)
@@ -215,7 +215,7 @@ impl Disk {
             return;
         };
         for (sector, bytes) in &sync.sectors {
-            let range = file.sector(*sector);
+            let range = file.sector_range(*sector);
             if file.cache[range.clone()] == bytes[..] {
                 file.dirty.remove(sector);
             }
@@ -231,16 +231,16 @@ impl Disk {
             let folder = &self.snapshots;
             return self
                 .files
-                .retain(|number, _| *number < UNNAMED || folder.knows(*number));
+                .retain(|number, _| *number < UNNAMED || folder.may_have_name(*number));
         }
         self.snapshots.crash(fate, rand, marks);
         let folder = &self.snapshots;
         self.files.retain(|number, file| {
             let was_removed = core::mem::take(&mut file.removed);
             if *number >= UNNAMED {
-                return folder.knows(*number);
+                return folder.may_have_name(*number);
             }
-            let gone = was_removed && fate.keeps(rand);
+            let gone = was_removed && fate.draw_survival(rand);
             marks.sometimes(was_removed && !gone, Mark::Undeleted);
             !gone
         });
@@ -248,8 +248,8 @@ impl Disk {
             let (mut kept, mut lost) = (0, 0);
             file.durable.resize(file.cache.len(), 0);
             for sector in std::mem::take(&mut file.dirty) {
-                let keep = fate.keeps(rand);
-                let range = file.sector(sector);
+                let keep = fate.draw_survival(rand);
+                let range = file.sector_range(sector);
                 if keep {
                     kept += 1;
                     let File { cache, durable, .. } = file;
@@ -270,7 +270,7 @@ impl Disk {
 mod tests {
     use super::*;
 
-    fn written() -> Disk {
+    fn disk_with_writes() -> Disk {
         let mut disk = Disk::default();
         disk.create(1, 4 * ATOM_BYTES);
         disk.write(1, 0, &[7; 2 * ATOM_BYTES]);
@@ -279,7 +279,7 @@ mod tests {
 
     #[test]
     fn a_crash_loses_what_was_not_synced() {
-        let mut disk = written();
+        let mut disk = disk_with_writes();
         let sync = disk.begin_sync(1, 0, ATOM_BYTES);
         disk.end_sync(&sync);
         disk.crash(
@@ -287,8 +287,8 @@ mod tests {
             &mut Rand::stream(1, "t"),
             &mut Marks::default(),
         );
-        assert!(disk.holds(1, 0, &[7; ATOM_BYTES]));
-        assert!(disk.holds(1, ATOM_BYTES, &[0; ATOM_BYTES]));
+        assert!(disk.has_durable_bytes(1, 0, &[7; ATOM_BYTES]));
+        assert!(disk.has_durable_bytes(1, ATOM_BYTES, &[0; ATOM_BYTES]));
     }
 
     #[test]
@@ -298,7 +298,7 @@ mod tests {
         let mut disk = Disk::default();
         let file = disk.create_unnamed();
         disk.append(file, &[7; 3]);
-        disk.snapshots.name(id, file);
+        disk.snapshots.link(id, file);
         disk.crash(CrashMode::Lost, &mut rand, &mut marks);
         assert!(disk.snapshots.names().is_empty() && disk.read(file).is_empty());
 
@@ -306,17 +306,17 @@ mod tests {
         disk.append(file, &[7; 3]);
         let sync = disk.begin_sync(file, 0, usize::MAX);
         disk.end_sync(&sync);
-        disk.snapshots.name(id, file);
+        disk.snapshots.link(id, file);
         let sync = disk.snapshots.begin_sync();
         disk.snapshots.end_sync(&sync);
         disk.crash(CrashMode::Lost, &mut rand, &mut marks);
-        assert_eq!(disk.snapshots.image(id), Some(file));
+        assert_eq!(disk.snapshots.durable_file(id), Some(file));
         assert_eq!(disk.read(file), [7; 3]);
     }
 
     #[test]
     fn what_was_removed_may_be_there_after_a_crash() {
-        let mut disk = written();
+        let mut disk = disk_with_writes();
         disk.remove(1);
         assert!(disk.read(1).is_empty());
         disk.crash(
@@ -329,16 +329,16 @@ mod tests {
 
     #[test]
     fn a_sync_stores_what_was_there_when_it_began() {
-        let mut disk = written();
+        let mut disk = disk_with_writes();
         let sync = disk.begin_sync(1, 0, usize::MAX);
         disk.write(1, 0, &[9; ATOM_BYTES]);
         disk.end_sync(&sync);
-        assert!(disk.holds(1, 0, &[7; 2 * ATOM_BYTES]));
+        assert!(disk.has_durable_bytes(1, 0, &[7; 2 * ATOM_BYTES]));
         disk.crash(
             CrashMode::Kept,
             &mut Rand::stream(1, "t"),
             &mut Marks::default(),
         );
-        assert!(disk.holds(1, 0, &[9; ATOM_BYTES]));
+        assert!(disk.has_durable_bytes(1, 0, &[9; ATOM_BYTES]));
     }
 }

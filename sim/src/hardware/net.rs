@@ -76,7 +76,7 @@ pub struct Frame {
 
 impl Frame {
     /// The frame as a replay.
-    const fn again(mut self) -> Self {
+    const fn into_replay(mut self) -> Self {
         self.is_old = true;
         self
     }
@@ -115,7 +115,7 @@ impl Net {
             let rate = knobs.bytes_per_s.saturating_mul(rates.log_uniform(1, 50));
             link.bytes_per_s = if rates.chance(700_000) { rate } else { 0 };
         }
-        let distances = distances(seed, servers, knobs.distance);
+        let distances = draw_distances(seed, servers, knobs.distance);
         Self {
             knobs,
             rand,
@@ -166,7 +166,7 @@ impl Net {
     }
 
     /// Drops one kind of message in one direction.
-    pub fn lose(&mut self, from: usize, to: usize, loss: Option<LostMessageKind>) {
+    pub fn set_loss(&mut self, from: usize, to: usize, loss: Option<LostMessageKind>) {
         self.link(from, to).loss = loss;
     }
 
@@ -185,7 +185,7 @@ impl Net {
 
     /// Sends `frame`. Returns the frames that arrive because of it, and when.
     pub fn send(&mut self, now: Nanos, frame: Frame, marks: &mut Marks) -> Vec<(Nanos, Frame)> {
-        self.rand.at(now);
+        self.rand.seek_to_time(now);
         let (from, to) = (frame.from, frame.to);
         let index = from * self.servers + to;
         let mut arrivals = Vec::new();
@@ -198,38 +198,40 @@ impl Net {
             marks.hit(Mark::BlackHole);
             return arrivals;
         }
-        if self.links[index].loses(&frame.message) {
+        if self.links[index].is_dropping(&frame.message) {
             return arrivals;
         }
         if self.rand.chance(self.knobs.replay_ppm)
-            && let Some(again) = self.links[index].old(self.rand.index(OLD_DRAWS)).cloned()
+            && let Some(again) = self.links[index]
+                .frame_to_replay(self.rand.index(OLD_DRAWS))
+                .cloned()
             && again.to_start == frame.to_start
         {
             marks.hit(Mark::Replay);
             marks.sometimes(again.from_boot < frame.from_boot, Mark::StaleBoot);
-            let at = now + self.delay(index, marks);
-            arrivals.push((at, again.again()));
+            let at = now + self.draw_delay(index, marks);
+            arrivals.push((at, again.into_replay()));
         }
         if self.knobs.replay_ppm > 0 {
-            self.links[index].remember(frame.clone());
+            self.links[index].store_for_replay(frame.clone());
         }
         if self.is_lost(now, index, &frame, marks) {
             return arrivals;
         }
         if self.rand.chance(self.knobs.duplicate_ppm) {
             marks.hit(Mark::Duplicate);
-            let at = now + self.delay(index, marks);
+            let at = now + self.draw_delay(index, marks);
             arrivals.push((at, frame.clone()));
         }
         let bytes = HEAD_BYTES + entry_bytes(&frame.message);
-        let at = self.arrival(now, index, bytes, marks);
-        let frame = self.corrupted(frame, marks);
+        let at = self.arrival_time(now, index, bytes, marks);
+        let frame = self.maybe_corrupt(frame, marks);
         arrivals.push((at, frame));
         arrivals
     }
 
     /// Sometimes changes a byte of a snapshot chunk.
-    fn corrupted(&mut self, mut frame: Frame, marks: &mut Marks) -> Frame {
+    fn maybe_corrupt(&mut self, mut frame: Frame, marks: &mut Marks) -> Frame {
         if let Message::SnapshotChunk { bytes, .. } = &mut frame.message
             && self.rand.chance(self.knobs.corrupt_ppm)
         {
@@ -250,10 +252,10 @@ impl Net {
             Mark::Drop
         } else if is_beat && self.rand.chance(knobs.beat_drop_ppm) {
             Mark::BeatDrop
-        } else if self.is_thinned(now, frame) {
+        } else if self.is_beyond_quorum(now, frame) {
             Mark::Thinned
         } else if frames_max > 0 && self.links[index].is_full(now, frames_max)
-            || self.links[index].is_stuffed(now, WAITING_BYTES_MAX)
+            || self.links[index].is_congested(now, WAITING_BYTES_MAX)
         {
             Mark::Overflow
         } else {
@@ -265,7 +267,7 @@ impl Net {
 
     /// Whether `frame` is for a server beyond those that a quorum needs. These servers change from
     /// moment to moment, and are the same for all frames of one moment.
-    fn is_thinned(&self, now: Nanos, frame: &Frame) -> bool {
+    fn is_beyond_quorum(&self, now: Nanos, frame: &Frame) -> bool {
         let thins = matches!(
             frame.message,
             Message::Accept { .. } | Message::Prepare { .. }
@@ -274,18 +276,18 @@ impl Net {
             return false;
         }
         let mut rand = self.rand.clone();
-        let mut draws = rand.at(now).clone();
+        let mut draws = rand.seek_to_time(now).clone();
         let needed = self.servers / 2;
         let place =
             (frame.to + self.servers - frame.from + draws.index(self.servers)) % self.servers;
         draws.chance(self.knobs.thin_ppm) && place >= needed
     }
 
-    fn arrival(&mut self, now: Nanos, index: usize, bytes: usize, marks: &mut Marks) -> Nanos {
-        let left = self.links[index].carry(now, bytes, marks);
-        let at = left + self.delay(index, marks);
+    fn arrival_time(&mut self, now: Nanos, index: usize, bytes: usize, marks: &mut Marks) -> Nanos {
+        let left = self.links[index].transmit(now, bytes, marks);
+        let at = left + self.draw_delay(index, marks);
         let link = &mut self.links[index];
-        let mut at = link.held_back(now, at, marks);
+        let mut at = link.delayed_arrival(now, at, marks);
         if at <= link.last_arrival {
             if self.rand.chance(self.knobs.reorder_ppm) {
                 marks.hit(Mark::Reorder);
@@ -293,11 +295,11 @@ impl Net {
                 at = link.last_arrival + 1;
             }
         }
-        link.arrives(at);
+        link.record_arrival(at);
         at
     }
 
-    fn delay(&mut self, index: usize, marks: &mut Marks) -> Nanos {
+    fn draw_delay(&mut self, index: usize, marks: &mut Marks) -> Nanos {
         let mut delay = self.rand.exponential(self.knobs.delay_mean);
         let slowness = self.links[index].slowness;
         if slowness > 100 {
@@ -316,7 +318,7 @@ impl Net {
 
 /// Draws the distances, which are the same in both directions. Each is at least half of `most`, so
 /// that no two servers are near each other.
-fn distances(seed: u64, servers: usize, most: Nanos) -> Vec<Nanos> {
+fn draw_distances(seed: u64, servers: usize, most: Nanos) -> Vec<Nanos> {
     let mut rand = Rand::stream(seed, "distances");
     let mut distances = vec![0; servers * servers];
     for (from, to) in (0..servers).flat_map(|from| (0..from).map(move |to| (from, to))) {

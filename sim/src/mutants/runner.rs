@@ -1,7 +1,7 @@
 //! Builds mutants and hunts them.
 
 use super::weave::{CHOICE, CHOOSE, MAIN, MutantSchema};
-use super::{Mutant, Verdict, root};
+use super::{Mutant, Verdict, workspace_root};
 use std::collections::BTreeSet;
 use std::fs;
 use std::os::unix::process::ExitStatusExt;
@@ -19,38 +19,38 @@ pub(super) struct MutantRunner {
     optimizes: bool,
 }
 
-fn say(error: impl std::fmt::Display) -> String {
+fn error_text(error: impl std::fmt::Display) -> String {
     error.to_string()
 }
 
-fn run(command: &mut Command) -> Result<Output, String> {
+fn run_command(command: &mut Command) -> Result<Output, String> {
     let program = command.get_program().to_string_lossy().into_owned();
     command
         .output()
         .map_err(|error| format!("{program}: {error}"))
 }
 
-fn write(to: &Path, bytes: &[u8]) -> Result<(), String> {
+fn write_file(to: &Path, bytes: &[u8]) -> Result<(), String> {
     if fs::read(to).is_ok_and(|there| there == bytes) {
         return Ok(()); // cargo builds again only what changed
     }
     if let Some(folder) = to.parent() {
-        fs::create_dir_all(folder).map_err(say)?;
+        fs::create_dir_all(folder).map_err(error_text)?;
     }
-    fs::write(to, bytes).map_err(say)
+    fs::write(to, bytes).map_err(error_text)
 }
 
 /// Removes files that the source no longer has.
-fn keep_only(folder: &Path, known: &BTreeSet<PathBuf>) -> Result<(), String> {
-    for entry in fs::read_dir(folder).map_err(say)? {
-        let path = entry.map_err(say)?.path();
+fn remove_stale_files(folder: &Path, known: &BTreeSet<PathBuf>) -> Result<(), String> {
+    for entry in fs::read_dir(folder).map_err(error_text)? {
+        let path = entry.map_err(error_text)?.path();
         if path.ends_with(".git") {
             continue;
         }
         if path.is_dir() {
-            keep_only(&path, known)?;
+            remove_stale_files(&path, known)?;
         } else if !known.contains(&path) {
-            fs::remove_file(path).map_err(say)?;
+            fs::remove_file(path).map_err(error_text)?;
         }
     }
     Ok(())
@@ -58,12 +58,12 @@ fn keep_only(folder: &Path, known: &BTreeSet<PathBuf>) -> Result<(), String> {
 
 impl MutantRunner {
     pub(super) fn new(optimizes: bool) -> Result<Self, String> {
-        let home = root().join("target/mutants");
+        let home = workspace_root().join("target/mutants");
         let tree = home.join("tree");
-        fs::create_dir_all(&tree).map_err(say)?;
+        fs::create_dir_all(&tree).map_err(error_text)?;
         if !tree.join(".git").exists() {
             // With its own repository, `git apply` takes this folder for the root of the tree.
-            run(Command::new("git").args(["init", "-q"]).current_dir(&tree))?;
+            run_command(Command::new("git").args(["init", "-q"]).current_dir(&tree))?;
         }
         Ok(Self {
             home,
@@ -74,24 +74,28 @@ impl MutantRunner {
 
     /// Copies the files that git knows, with their present content, and no others.
     fn copy_tree(&self) -> Result<(), String> {
-        let listed = run(Command::new("git")
-            .args(["ls-files", "-co", "--exclude-standard"])
-            .current_dir(root()))?;
+        let listed = run_command(
+            Command::new("git")
+                .args(["ls-files", "-co", "--exclude-standard"])
+                .current_dir(workspace_root()),
+        )?;
         let mut known = BTreeSet::new();
         for name in String::from_utf8_lossy(&listed.stdout).lines() {
-            if let Ok(bytes) = fs::read(root().join(name)) {
-                write(&self.tree.join(name), &bytes)?;
+            if let Ok(bytes) = fs::read(workspace_root().join(name)) {
+                write_file(&self.tree.join(name), &bytes)?;
                 known.insert(self.tree.join(name));
             }
         }
-        keep_only(&self.tree, &known)
+        remove_stale_files(&self.tree, &known)
     }
 
-    fn apply(&self, mutant: &Mutant) -> Result<(), String> {
-        let applied = run(Command::new("git")
-            .arg("apply")
-            .arg(&mutant.path)
-            .current_dir(&self.tree))?;
+    fn apply_patch(&self, mutant: &Mutant) -> Result<(), String> {
+        let applied = run_command(
+            Command::new("git")
+                .arg("apply")
+                .arg(&mutant.path)
+                .current_dir(&self.tree),
+        )?;
         if applied.status.success() {
             return Ok(());
         }
@@ -108,51 +112,51 @@ impl MutantRunner {
             let files: Vec<&str> = files
                 .filter_map(|line| line.strip_prefix("+++ b/"))
                 .collect();
-            if self.apply(mutant).is_err() {
+            if self.apply_patch(mutant).is_err() {
                 continue; // the hunt of this mutant reports the error
             }
             let mut changed = Vec::new();
             for file in files {
-                let old = fs::read_to_string(root().join(file)).map_err(say)?;
-                let new = fs::read_to_string(self.tree.join(file)).map_err(say)?;
-                write(&self.tree.join(file), old.as_bytes())?;
+                let old = fs::read_to_string(workspace_root().join(file)).map_err(error_text)?;
+                let new = fs::read_to_string(self.tree.join(file)).map_err(error_text)?;
+                write_file(&self.tree.join(file), old.as_bytes())?;
                 changed.push((file.to_owned(), old, new));
             }
-            if loom.take(mutant.number(), &changed) {
+            if loom.try_add_mutant(mutant.number(), &changed) {
                 woven.insert(mutant.name.clone());
             }
         }
         if woven.len() < 2 {
             return Ok(BTreeSet::new());
         }
-        for name in loom.names() {
-            let text = fs::read_to_string(root().join(name)).map_err(say)?;
-            write(&self.tree.join(name), loom.weave(name, &text).as_bytes())?;
+        for name in loom.changed_files() {
+            let text = fs::read_to_string(workspace_root().join(name)).map_err(error_text)?;
+            write_file(&self.tree.join(name), loom.weave(name, &text).as_bytes())?;
         }
-        self.change("core/src/lib.rs", |text| text + CHOICE)?;
+        self.edit_file("core/src/lib.rs", |text| text + CHOICE)?;
         let choose = format!("{MAIN}{CHOOSE}");
-        self.change("sim/src/bin/sim.rs", |text| text.replace(MAIN, &choose))?;
+        self.edit_file("sim/src/bin/sim.rs", |text| text.replace(MAIN, &choose))?;
         // One build for each mutant would take hours.
         let tree = self.tree.display();
         self.build()
             .map_err(|why| format!("the tree with all mutants, in {tree}, {why}"))?;
-        fs::copy(self.built(), self.many()).map_err(say)?;
+        fs::copy(self.built_binary(), self.woven_binary()).map_err(error_text)?;
         Ok(woven)
     }
 
-    fn change(&self, name: &str, how: impl FnOnce(String) -> String) -> Result<(), String> {
+    fn edit_file(&self, name: &str, how: impl FnOnce(String) -> String) -> Result<(), String> {
         let path = self.tree.join(name);
-        let text = fs::read_to_string(&path).map_err(say)?;
-        fs::write(path, how(text)).map_err(say)
+        let text = fs::read_to_string(&path).map_err(error_text)?;
+        fs::write(path, how(text)).map_err(error_text)
     }
 
     /// The program that cargo builds.
-    fn built(&self) -> PathBuf {
+    fn built_binary(&self) -> PathBuf {
         self.home.join("build/release/sim")
     }
 
     /// The program with many mutants.
-    fn many(&self) -> PathBuf {
+    fn woven_binary(&self) -> PathBuf {
         self.home.join("many")
     }
 
@@ -168,14 +172,16 @@ impl MutantRunner {
             "sim",
         ]);
         let level = if self.optimizes { "1" } else { "0" };
-        let built = run(cargo
-            .env("CARGO_TARGET_DIR", self.home.join("build"))
-            // Most mutants are found within seconds, so a quick build matters more than a fast
-            // program.
-            .env("CARGO_INCREMENTAL", level)
-            .env("CARGO_PROFILE_RELEASE_OPT_LEVEL", level)
-            .env("CARGO_PROFILE_RELEASE_CODEGEN_UNITS", "256")
-            .current_dir(&self.tree))?;
+        let built = run_command(
+            cargo
+                .env("CARGO_TARGET_DIR", self.home.join("build"))
+                // Most mutants are found within seconds, so a quick build matters more than a fast
+                // program.
+                .env("CARGO_INCREMENTAL", level)
+                .env("CARGO_PROFILE_RELEASE_OPT_LEVEL", level)
+                .env("CARGO_PROFILE_RELEASE_CODEGEN_UNITS", "256")
+                .current_dir(&self.tree),
+        )?;
         if built.status.success() {
             return Ok(());
         }
@@ -193,29 +199,33 @@ impl MutantRunner {
     ) -> Result<Verdict, String> {
         if !woven {
             self.copy_tree()?;
-            self.apply(mutant)?;
+            self.apply_patch(mutant)?;
         }
-        let mut sim = self.many();
+        let mut sim = self.woven_binary();
         if !woven {
             self.build()
                 .map_err(|why| format!("{} {why}", mutant.name))?;
-            sim = self.built();
+            sim = self.built_binary();
         }
-        let scenario = mutant.head("scenario").map(|name| ["--scenario", name]);
+        let scenario = mutant
+            .header_value("scenario")
+            .map(|name| ["--scenario", name]);
         // The kernel ends a process that exceeds its CPU time.
         let limited = r#"ulimit -t "$0" && exec "$@""#;
-        let hunted = run(Command::new("sh")
-            .args(["-c", limited, &(seconds + 60).to_string()])
-            .arg(sim)
-            .args(["--json", "--cpu", &format!("{seconds}s")])
-            .args(scenario.iter().flatten())
-            .env("TENURE_MUTANT", mutant.number().to_string())
-            .current_dir(&self.tree))?;
-        Ok(verdict(mutant, &hunted))
+        let hunted = run_command(
+            Command::new("sh")
+                .args(["-c", limited, &(seconds + 60).to_string()])
+                .arg(sim)
+                .args(["--json", "--cpu", &format!("{seconds}s")])
+                .args(scenario.iter().flatten())
+                .env("TENURE_MUTANT", mutant.number().to_string())
+                .current_dir(&self.tree),
+        )?;
+        Ok(parse_verdict(mutant, &hunted))
     }
 }
 
-fn verdict(mutant: &Mutant, hunted: &Output) -> Verdict {
+fn parse_verdict(mutant: &Mutant, hunted: &Output) -> Verdict {
     let text = String::from_utf8_lossy(&hunted.stdout);
     let json = text.lines().last().unwrap_or_default();
     let field = |key: &str| {
@@ -232,6 +242,6 @@ fn verdict(mutant: &Mutant, hunted: &Output) -> Verdict {
         seed: field("seed").unwrap_or_default(),
         cpu_s: field("cpu_s").unwrap_or_default(),
         scenario: field("scenario").unwrap_or_default(),
-        ..mutant.verdict()
+        ..mutant.initial_verdict()
     }
 }

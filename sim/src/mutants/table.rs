@@ -29,7 +29,7 @@ pub struct Verdict {
 
 impl Verdict {
     /// The mutant's line in the file.
-    pub fn line(&self) -> String {
+    pub fn to_line(&self) -> String {
         let killed_by = self.killed_by.as_deref().unwrap_or("LIVES");
         let patch = format!("{:016x}", self.patch);
         [
@@ -78,7 +78,7 @@ pub fn read_table(path: &Path) -> Vec<Verdict> {
 /// Writes the results to a file, ordered by the numbers of the mutants.
 pub fn write_table(path: &Path, verdicts: &mut [Verdict]) -> Result<(), String> {
     verdicts.sort_by_key(Verdict::number);
-    let lines = verdicts.iter().map(|verdict| verdict.line() + "\n");
+    let lines = verdicts.iter().map(|verdict| verdict.to_line() + "\n");
     // The file is replaced as a whole, because a run may be ended at any time.
     let unfinished = path.with_extension("new");
     let text = std::iter::once(HEAD.to_owned()).chain(lines);

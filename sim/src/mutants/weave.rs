@@ -19,7 +19,7 @@ struct Function<'a> {
 
 /// The end of the string, character or comment that begins at `at`; `at` itself if none begins
 /// there.
-fn skip(text: &str, at: usize) -> usize {
+fn skip_literal_or_comment(text: &str, at: usize) -> usize {
     let rest = &text[at..];
     let find = |what: &str, from: usize| rest[from..].find(what).map(|end| from + end + what.len());
     let len = if rest.starts_with("//") {
@@ -50,15 +50,15 @@ fn skip(text: &str, at: usize) -> usize {
     at + len.unwrap_or(rest.len())
 }
 
-fn is_word(c: char) -> bool {
+fn is_identifier_char(c: char) -> bool {
     c.is_alphanumeric() || c == '_'
 }
 
 /// The first of `wanted` outside of parentheses, from `at` on.
-fn find_flat(text: &str, mut at: usize, wanted: &[char]) -> Option<usize> {
+fn find_outside_parens(text: &str, mut at: usize, wanted: &[char]) -> Option<usize> {
     let mut depth = 0;
     while let Some(c) = text[at..].chars().next() {
-        let end = skip(text, at);
+        let end = skip_literal_or_comment(text, at);
         if end > at {
             at = end;
             continue;
@@ -77,23 +77,26 @@ fn find_flat(text: &str, mut at: usize, wanted: &[char]) -> Option<usize> {
 }
 
 /// The functions of a source file, without those inside of others.
-fn functions(text: &str) -> Vec<Function<'_>> {
+fn find_functions(text: &str) -> Vec<Function<'_>> {
     let (mut found, mut at) = (Vec::new(), 0);
     let mut before = ' ';
     while let Some(c) = text[at..].chars().next() {
-        let end = skip(text, at);
+        let end = skip_literal_or_comment(text, at);
         if end > at {
             (at, before) = (end, ' ');
             continue;
         }
         if text[at..].starts_with("fn ")
-            && !is_word(before)
-            && let Some(open) = find_flat(text, at, &['{', ';'])
+            && !is_identifier_char(before)
+            && let Some(open) = find_outside_parens(text, at, &['{', ';'])
             && text[open..].starts_with('{')
-            && let Some(close) = find_flat(text, open + 1, &['}'])
+            && let Some(close) = find_outside_parens(text, open + 1, &['}'])
         {
             let head = text[at + 3..].trim_start();
-            let name = head.split(|c| !is_word(c)).next().unwrap_or_default();
+            let name = head
+                .split(|c| !is_identifier_char(c))
+                .next()
+                .unwrap_or_default();
             let body = open + 1..close;
             found.push(Function { name, at, body });
             (at, before) = (close, '}');
@@ -106,7 +109,7 @@ fn functions(text: &str) -> Vec<Function<'_>> {
 }
 
 /// The text outside of the bodies, without white space.
-fn outside(text: &str, functions: &[Function<'_>]) -> String {
+fn text_outside_bodies(text: &str, functions: &[Function<'_>]) -> String {
     let (mut left, mut at) = (String::new(), 0);
     for function in functions {
         left.push_str(&text[at..function.body.start]);
@@ -130,17 +133,23 @@ pub(super) struct MutantSchema {
 impl MutantSchema {
     /// Takes the changes of mutant `number`: file name, text before, text after. Returns false, and
     /// takes nothing, if the mutant changes more than function bodies.
-    pub(super) fn take(&mut self, number: u64, changed: &[(String, String, String)]) -> bool {
+    pub(super) fn try_add_mutant(
+        &mut self,
+        number: u64,
+        changed: &[(String, String, String)],
+    ) -> bool {
         let mut taken = Vec::new();
         for (name, old, new) in changed {
-            let (before, after) = (functions(old), functions(new));
+            let (before, after) = (find_functions(old), find_functions(new));
             let names = |functions: &[Function<'_>]| -> Vec<String> {
                 functions
                     .iter()
                     .map(|function| function.name.to_owned())
                     .collect()
             };
-            if names(&before) != names(&after) || outside(old, &before) != outside(new, &after) {
+            if names(&before) != names(&after)
+                || text_outside_bodies(old, &before) != text_outside_bodies(new, &after)
+            {
                 return false;
             }
             for (place, (before, after)) in before.into_iter().zip(after).enumerate() {
@@ -158,7 +167,7 @@ impl MutantSchema {
     }
 
     /// The files with alternative function bodies.
-    pub(super) fn names(&self) -> impl Iterator<Item = &str> {
+    pub(super) fn changed_files(&self) -> impl Iterator<Item = &str> {
         self.files.keys().map(String::as_str)
     }
 
@@ -169,7 +178,7 @@ impl MutantSchema {
         } else {
             "tenure_core"
         };
-        let functions = functions(text);
+        let functions = find_functions(text);
         let mut woven = text.to_owned();
         let Some(choices) = self.files.get(name) else {
             return woven;

@@ -377,7 +377,7 @@ impl Marks {
     }
 
     /// The marks that were never hit.
-    pub fn never(&self) -> impl Iterator<Item = Mark> + '_ {
+    pub fn never_hit(&self) -> impl Iterator<Item = Mark> + '_ {
         Mark::ALL
             .iter()
             .copied()

@@ -39,7 +39,7 @@ impl RunCase {
     pub fn to_toml(&self, commit: &str) -> String {
         let body = toml::to_string(self);
         let body = body.unwrap_or_else(|error| panic!("a plan is TOML: {error}"));
-        let (faults, wishes) = (self.plan.faults.len(), self.wishes());
+        let (faults, wishes) = (self.plan.faults.len(), self.decision_count());
         format!(
             "# cargo sim --replay FILE   # at commit {commit}\n# {} servers, {} clients, {faults} faults, {wishes} wishes\n{body}",
             self.plan.servers, self.plan.load.clients
@@ -54,7 +54,7 @@ impl RunCase {
     }
 
     /// The number of decisions of all clients.
-    pub fn wishes(&self) -> usize {
+    pub fn decision_count(&self) -> usize {
         self.plan.wishes.iter().map(|wishes| wishes.0.len()).sum()
     }
 }

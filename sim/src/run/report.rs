@@ -11,7 +11,7 @@ use std::fmt::Write as _;
 use std::panic::{AssertUnwindSafe, catch_unwind, set_hook};
 use std::process::Command;
 use std::time::Duration;
-use tenure_core::base::hash::hash64_after;
+use tenure_core::base::hash::hash64_seeded;
 
 /// Marks per line of the report.
 const MARKS_A_LINE: usize = 3;
@@ -20,7 +20,7 @@ const MARKS_A_LINE: usize = 3;
 const REPEAT_EVERY: u64 = 100;
 
 /// The violation if two runs of one seed differ.
-fn differs(one: &RunResult, other: &RunResult) -> Option<RunViolation> {
+fn check_determinism(one: &RunResult, other: &RunResult) -> Option<RunViolation> {
     let (one, other) = (one.trace_hash, other.trace_hash);
     (one != other).then(|| RunViolation {
         law: "a seed runs the same way twice".to_owned(),
@@ -44,7 +44,7 @@ pub struct Failure {
 
 impl Failure {
     /// The command that repeats the run.
-    pub fn command(&self, commit: &str) -> String {
+    pub fn replay_command(&self, commit: &str) -> String {
         let (seed, scenario) = (self.seed, self.scenario.name());
         format!("cargo sim {seed:#x} --scenario {scenario} --trace   # at commit {commit}")
     }
@@ -76,7 +76,7 @@ thread_local! {
 }
 
 /// Keeps the message of a panic instead of printing it, because it is the result of a run.
-pub fn keep_panics() {
+pub fn capture_panics() {
     set_hook(Box::new(|info| {
         let place = info
             .location()
@@ -108,7 +108,7 @@ const ASSERTION: &str = "assertion";
 impl RunViolation {
     /// Whether both are probably the same bug: the property is the same, and for panics also the
     /// place in the source.
-    pub fn is_like(&self, other: &Self) -> bool {
+    pub fn is_same_bug(&self, other: &Self) -> bool {
         let place = |broken: &Self| broken.text.rsplit(" at ").next().map(str::to_owned);
         self.law == other.law && (self.law != ASSERTION || place(self) == place(other))
     }
@@ -145,7 +145,7 @@ pub fn run_plan(plan: Plan, seed: u64, print: Verbosity) -> RunResult {
             let text = take_panic().unwrap_or_default();
             RunResult {
                 outcome: None,
-                trace_hash: hash64_after(seed, text.as_bytes()),
+                trace_hash: hash64_seeded(seed, text.as_bytes()),
                 broken: Some(RunViolation {
                     law: ASSERTION.to_owned(),
                     text,
@@ -162,7 +162,7 @@ impl Totals {
         let mut ran = run_plan(Plan::draw(scenario, seed), seed, print);
         if seed.is_multiple_of(REPEAT_EVERY) && ran.broken.is_none() {
             let again = run_plan(Plan::draw(scenario, seed), seed, Verbosity::No);
-            ran.broken = differs(&ran, &again);
+            ran.broken = check_determinism(&ran, &again);
         }
         let RunViolation { law, text, .. } = self.add(ran)?;
         self.failures.push(Failure {
@@ -184,54 +184,58 @@ impl Totals {
             self.events += outcome.events;
             self.marks.add(&outcome.marks);
         }
-        self.hash(ran.trace_hash);
+        self.add_hash(ran.trace_hash);
         ran.broken
     }
 
-    fn hash(&mut self, of_run: u64) {
-        self.trace_hash = hash64_after(self.trace_hash, &of_run.to_le_bytes());
+    fn add_hash(&mut self, of_run: u64) {
+        self.trace_hash = hash64_seeded(self.trace_hash, &of_run.to_le_bytes());
     }
 
     /// The marks that were never hit.
-    pub fn never(&self) -> Vec<&'static str> {
-        self.marks.never().map(Mark::name).collect()
+    pub fn marks_never_hit(&self) -> Vec<&'static str> {
+        self.marks.never_hit().map(Mark::name).collect()
     }
 
     /// How often each mark was hit, a few on a line.
     pub fn marks_report(&self) -> String {
         let mut report = String::new();
         for kind in [MarkKind::Fault, MarkKind::Case] {
-            push(&mut report, format_args!("{}\n", kind.title()));
+            append_fmt(&mut report, format_args!("{}\n", kind.title()));
             let hit = |mark: &&Mark| mark.kind() == kind && self.marks.count(**mark) > 0;
             let hit: Vec<&Mark> = Mark::ALL.iter().filter(hit).collect();
             for line in hit.chunks(MARKS_A_LINE) {
                 for mark in line {
                     let (count, name) = (self.marks.count(**mark), mark.name());
-                    push(&mut report, format_args!("{count:>9}  {name:<36}"));
+                    append_fmt(&mut report, format_args!("{count:>9}  {name:<36}"));
                 }
                 report.truncate(report.trim_end().len());
                 report.push('\n');
             }
         }
-        let never = self.never();
+        let never = self.marks_never_hit();
         let never = if never.is_empty() {
             "none".to_owned()
         } else {
             never.join(" ")
         };
-        push(&mut report, format_args!("never hit: {never}"));
+        append_fmt(&mut report, format_args!("never hit: {never}"));
         report
     }
 
-    fn json_of(&self, kind: MarkKind) -> String {
+    fn marks_json(&self, kind: MarkKind) -> String {
         let marks = Mark::ALL.iter().filter(|mark| mark.kind() == kind);
         let field = |mark: &Mark| format!("\"{}\":{}", mark.name(), self.marks.count(*mark));
         marks.map(field).collect::<Vec<_>>().join(",")
     }
 
     /// All results as JSON, on one line.
-    pub fn json(&self, cpu: Duration) -> String {
-        let never: Vec<String> = self.never().iter().map(|n| format!("\"{n}\"")).collect();
+    pub fn to_json(&self, cpu: Duration) -> String {
+        let never: Vec<String> = self
+            .marks_never_hit()
+            .iter()
+            .map(|n| format!("\"{n}\""))
+            .collect();
         let mut json = format!(
             "{{\"seeds\":{},\"ops_acked\":{},\"cpu_s\":{:.3},\"sim_s\":{:.3},\"events\":{},\"faults\":{{{}}},\"cases\":{{{}}},\"never\":[{}],\"elections\":{},\"trace_hash\":\"{:016x}\",\"failures\":[",
             self.seeds,
@@ -239,8 +243,8 @@ impl Totals {
             cpu.as_secs_f64(),
             self.sim as f64 / 1e9,
             self.events,
-            self.json_of(MarkKind::Fault),
-            self.json_of(MarkKind::Case),
+            self.marks_json(MarkKind::Fault),
+            self.marks_json(MarkKind::Case),
             never.join(","),
             self.elections,
             self.trace_hash,
@@ -248,11 +252,11 @@ impl Totals {
         for (index, failure) in self.failures.iter().enumerate() {
             let comma = if index == 0 { "" } else { "," };
             let (seed, scenario) = (failure.seed, failure.scenario.name());
-            push(
+            append_fmt(
                 &mut json,
                 format_args!(
                     "{comma}{{\"seed\":\"{seed:#x}\",\"scenario\":\"{scenario}\",\"law\":\"{}\"}}",
-                    escaped(&failure.law)
+                    escape_json(&failure.law)
                 ),
             );
         }
@@ -261,12 +265,12 @@ impl Totals {
     }
 }
 
-fn push(text: &mut String, arguments: std::fmt::Arguments<'_>) {
+fn append_fmt(text: &mut String, arguments: std::fmt::Arguments<'_>) {
     let written = text.write_fmt(arguments);
     assert!(written.is_ok(), "a string takes all text");
 }
 
-fn escaped(text: &str) -> String {
+fn escape_json(text: &str) -> String {
     text.chars()
         .map(|c| {
             if c == '"' || c == '\\' || c.is_control() {
@@ -279,7 +283,7 @@ fn escaped(text: &str) -> String {
 }
 
 /// The commit of the running source.
-pub fn commit() -> String {
+pub fn source_commit() -> String {
     let output = Command::new("git")
         .args(["rev-parse", "--short=12", "HEAD"])
         .output();

@@ -80,15 +80,15 @@ pub fn shrink(case: RunCase, time: Duration) -> Option<ShrinkResult> {
         until: Instant::now() + time,
     };
     loop {
-        let before = search.size();
-        search.cut_the_end();
+        let before = search.plan_size();
+        search.drop_after_violation();
         search.cut_faults();
         search.cut_decisions();
-        search.fewer();
+        search.shrink_participants();
         for simpler in SIMPLER {
-            search.attempt(*simpler);
+            search.try_change(*simpler);
         }
-        if search.size() == before || search.is_over() {
+        if search.plan_size() == before || search.is_out_of_time() {
             break;
         }
     }
@@ -107,19 +107,24 @@ pub fn shrink(case: RunCase, time: Duration) -> Option<ShrinkResult> {
 }
 
 impl Shrinker {
-    fn is_over(&self) -> bool {
+    fn is_out_of_time(&self) -> bool {
         Instant::now() >= self.until
     }
 
-    fn size(&self) -> (usize, usize, usize, usize) {
+    fn plan_size(&self) -> (usize, usize, usize, usize) {
         let plan = &self.best.plan;
         let clients = plan.load.clients;
-        (plan.servers, clients, plan.faults.len(), self.best.wishes())
+        (
+            plan.servers,
+            clients,
+            plan.faults.len(),
+            self.best.decision_count(),
+        )
     }
 
     /// Keeps the changed plan if it still violates the same property.
-    fn attempt(&mut self, change: impl FnOnce(&mut Plan)) -> bool {
-        if self.is_over() {
+    fn try_change(&mut self, change: impl FnOnce(&mut Plan)) -> bool {
+        if self.is_out_of_time() {
             return false;
         }
         let mut case = self.best.clone();
@@ -129,7 +134,7 @@ impl Shrinker {
         }
         self.runs += 1;
         match case.run(Verbosity::No).broken {
-            Some(broken) if broken.is_like(&self.broken) => {
+            Some(broken) if broken.is_same_bug(&self.broken) => {
                 self.best = case;
                 self.broken = broken;
                 true
@@ -139,9 +144,9 @@ impl Shrinker {
     }
 
     /// Removes everything after the violation.
-    fn cut_the_end(&mut self) {
+    fn drop_after_violation(&mut self) {
         if let Some(end) = self.broken.at {
-            self.attempt(|plan| {
+            self.try_change(|plan| {
                 plan.faults.retain(|fault| fault.at <= end);
                 for wishes in &mut plan.wishes {
                     wishes.0.retain(|at| *at <= end);
@@ -154,7 +159,7 @@ impl Shrinker {
         let faults = self.best.plan.faults.clone();
         ddmin(faults, |left: &[PlannedFault]| {
             let left = left.to_vec();
-            self.attempt(|plan| plan.faults = left)
+            self.try_change(|plan| plan.faults = left)
         });
     }
 
@@ -165,7 +170,7 @@ impl Shrinker {
             .collect();
         all.sort_unstable_by_key(|(client, at)| (*at, *client));
         ddmin(all, |left: &[(usize, u64)]| {
-            self.attempt(|plan| {
+            self.try_change(|plan| {
                 plan.wishes = vec![DecisionSchedule::default(); plan.wishes.len()];
                 for (client, at) in left {
                     plan.wishes[*client].0.push(*at);
@@ -175,15 +180,15 @@ impl Shrinker {
     }
 
     /// Removes servers, and clients without decisions at the end of the list.
-    fn fewer(&mut self) {
+    fn shrink_participants(&mut self) {
         for servers in 1..self.best.plan.servers {
-            if self.attempt(|plan| plan.servers = servers) {
+            if self.try_change(|plan| plan.servers = servers) {
                 break;
             }
         }
         let wishes = &self.best.plan.wishes;
         let last = wishes.iter().rposition(|wishes| !wishes.0.is_empty());
-        self.attempt(|plan| {
+        self.try_change(|plan| {
             plan.load.clients = last.map_or(0, |last| last + 1);
             plan.wishes.truncate(plan.load.clients);
         });

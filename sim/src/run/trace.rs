@@ -1,9 +1,9 @@
 //! Prints what happens in a run, and computes a hash of it.
 
 use crate::Nanos;
-use crate::run::transcript::{line, words};
+use crate::run::transcript::{describe_output, format_line};
 use crate::server::Server;
-use tenure_core::base::hash::hash64_after;
+use tenure_core::base::hash::hash64_seeded;
 use tenure_core::node::output::Output;
 
 /// What a run prints.
@@ -32,33 +32,33 @@ impl Trace {
     }
 
     /// What the run prints.
-    pub const fn print(&self) -> Verbosity {
+    pub const fn verbosity(&self) -> Verbosity {
         self.print
     }
 
     /// Adds numbers that identify an event to the hash.
-    pub fn add(&mut self, numbers: &[u64]) {
+    pub fn add_to_hash(&mut self, numbers: &[u64]) {
         for number in numbers {
-            self.hash = hash64_after(self.hash, &number.to_le_bytes());
+            self.hash = hash64_seeded(self.hash, &number.to_le_bytes());
         }
     }
 
     /// Prints an event at a server.
-    pub fn event(&self, now: Nanos, server: &Server, event: &str) {
+    pub fn print_event(&self, now: Nanos, server: &Server, event: &str) {
         if self.print != Verbosity::No {
-            println!("{}", line(now, server, event));
+            println!("{}", format_line(now, server, event));
         }
     }
 
     /// Prints an output of a server.
-    pub fn output(&self, now: Nanos, server: &Server, output: &Output) {
+    pub fn print_output(&self, now: Nanos, server: &Server, output: &Output) {
         let text = match self.print {
             Verbosity::No => None,
             Verbosity::All => Some(format!("{output:?}")),
-            Verbosity::Words => words(output),
+            Verbosity::Words => describe_output(output),
         };
         if let Some(text) = text {
-            println!("{}", line(now, server, &text));
+            println!("{}", format_line(now, server, &text));
         }
     }
 

@@ -17,12 +17,12 @@ pub const HEAD: &str = "\
 #                                chosen/applied     durable";
 
 /// One line: the state of `server`, and an event.
-pub fn line(now: Nanos, server: &Server, event: &str) -> String {
+pub fn format_line(now: Nanos, server: &Server, event: &str) -> String {
     let (seconds, micros) = (now / 1_000_000_000, now % 1_000_000_000 / 1_000);
     let time = format!("{seconds:>3}.{micros:06}");
     let name = server.index + 1;
     let Some(process) = server.process_ref() else {
-        let role = if server.is_opening() { "opens" } else { "down" };
+        let role = if server.is_booting() { "opens" } else { "down" };
         let line = format!(
             "{time}  {name}  {role:<9}  {:<6} {:<15} {:<6} {event}",
             "-", "-", "-"
@@ -32,7 +32,7 @@ pub fn line(now: Nanos, server: &Server, event: &str) -> String {
     let view = process.node.view();
     let (accepted, chosen, applied) = (view.accepted, view.decided, view.applied);
     let slots = format!("{}/{accepted}/{chosen}/{applied}", view.promised);
-    let (tail, durable) = process.storage.numbers();
+    let (tail, durable) = process.storage.record_numbers();
     let disk = format!("{tail}/{durable}");
     let (role, ballot) = (view.role, view.ballot.to_string());
     format!("{time}  {name}  {role:<9}  {ballot:<6} {slots:<15} {disk:<6} {event}")
@@ -40,10 +40,12 @@ pub fn line(now: Nanos, server: &Server, event: &str) -> String {
 
 /// Describes an output of a server; none for frequent events that mean little: pings, records
 /// (their group is reported when it is durable) and hints.
-pub fn words(output: &Output) -> Option<String> {
+pub fn describe_output(output: &Output) -> Option<String> {
     match output {
-        Output::Send { to, message } => said(message).map(|said| format!("-> {to}  {said}")),
-        Output::Reply { reply, .. } => Some(format!("answers {}", replied(reply))),
+        Output::Send { to, message } => {
+            describe_message(message).map(|said| format!("-> {to}  {said}"))
+        }
+        Output::Reply { reply, .. } => Some(format!("answers {}", describe_reply(reply))),
         Output::Promise {
             ballot,
             membership: None,
@@ -74,7 +76,7 @@ pub fn words(output: &Output) -> Option<String> {
         }
         Output::Event(OperatorEvent::KeepsLeading { .. }) => Some("is not relieved".to_owned()),
         Output::Configured { config } => {
-            Some(format!("has configuration {}", config.shared().mark()))
+            Some(format!("has configuration {}", config.shared().version()))
         }
         Output::Halt { reason } => Some(format!("halts: {reason}")),
         Output::Load { from, upto } => Some(format!("reads its log {from} to {upto}")),
@@ -110,7 +112,7 @@ pub fn words(output: &Output) -> Option<String> {
 }
 
 /// Describes a message; none for a ping and its answer.
-pub fn said(message: &Message) -> Option<String> {
+pub fn describe_message(message: &Message) -> Option<String> {
     if matches!(message, Message::Ping { .. } | Message::Pong { .. }) {
         return None;
     }
@@ -125,7 +127,12 @@ pub fn said(message: &Message) -> Option<String> {
     } = message
     {
         let report = |report: &tenure_core::replica::message::AcceptedReport| {
-            format!("{}@{} {}", report.slot, report.ballot, what(&report.entry))
+            format!(
+                "{}@{} {}",
+                report.slot,
+                report.ballot,
+                describe_entry(&report.entry)
+            )
         };
         let reports: Vec<String> = reports.iter().map(report).collect();
         let reports = if reports.is_empty() {
@@ -145,7 +152,7 @@ pub fn said(message: &Message) -> Option<String> {
         ..
     } = message
     {
-        let entries = told(*first, entries);
+        let entries = describe_entries(*first, entries);
         return Some(format!("accept {ballot}: {entries}; chosen to {commit}"));
     }
     if let Message::Accepted { ballot, upto } = message {
@@ -174,13 +181,13 @@ pub fn said(message: &Message) -> Option<String> {
         return Some(format!("{word} vote for {ballot}"));
     }
     if let Message::Decided { first, entries, .. } = message {
-        return Some(format!("chosen is {}", told(*first, entries)));
+        return Some(format!("chosen is {}", describe_entries(*first, entries)));
     }
-    let said = said_of_reads(message).or_else(|| said_of_snapshots(message));
-    said.or_else(|| Some(first_word(message).to_lowercase()))
+    let said = describe_read_message(message).or_else(|| describe_snapshot_message(message));
+    said.or_else(|| Some(variant_name(message).to_lowercase()))
 }
 
-fn said_of_reads(message: &Message) -> Option<String> {
+fn describe_read_message(message: &Message) -> Option<String> {
     if let Message::ReadIndex { .. } = message {
         return Some("asks what a read must see".to_owned());
     }
@@ -193,7 +200,7 @@ fn said_of_reads(message: &Message) -> Option<String> {
     None
 }
 
-fn said_of_snapshots(message: &Message) -> Option<String> {
+fn describe_snapshot_message(message: &Message) -> Option<String> {
     if let Message::SnapshotOffer { id, chunks } = message {
         return Some(format!("has snapshot to {}, of {chunks} chunks", id.slot));
     }
@@ -209,10 +216,10 @@ fn said_of_snapshots(message: &Message) -> Option<String> {
     None
 }
 
-fn told(first: Slot, entries: &[Entry]) -> String {
+fn describe_entries(first: Slot, entries: &[Entry]) -> String {
     let mut told: Vec<(u64, u64, String)> = Vec::new();
     for (slot, entry) in (first.get()..).zip(entries) {
-        let what = what(entry);
+        let what = describe_entry(entry);
         match told.last_mut() {
             Some((_, last, before)) if *before == what => *last = slot,
             Some(_) | None => told.push((slot, slot, what)),
@@ -234,7 +241,7 @@ fn told(first: Slot, entries: &[Entry]) -> String {
 }
 
 /// Describes an entry in one or two words.
-pub fn what(entry: &Entry) -> String {
+pub fn describe_entry(entry: &Entry) -> String {
     match entry.kind() {
         EntryKind::Noop => "noop".to_owned(),
         EntryKind::LeaderStart => "start".to_owned(),
@@ -244,7 +251,7 @@ pub fn what(entry: &Entry) -> String {
                 let command = log_codec::decode(&bytes::Bytes::copy_from_slice(bytes));
                 command.map_or_else(
                     |_| "?".to_owned(),
-                    |command| first_word(&command.operation).to_lowercase(),
+                    |command| variant_name(&command.operation).to_lowercase(),
                 )
             };
             let names: Vec<String> = entry.commands().map(name).collect();
@@ -257,12 +264,12 @@ pub fn what(entry: &Entry) -> String {
     }
 }
 
-fn replied(reply: &Reply) -> String {
+fn describe_reply(reply: &Reply) -> String {
     if let Reply::Decided { answer, slot, .. } = reply {
         if let Answer::Granted(grant) = answer {
             return format!("granted, fence {} (slot {slot})", grant.fence);
         }
-        return format!("{} (slot {slot})", first_word(answer).to_lowercase());
+        return format!("{} (slot {slot})", variant_name(answer).to_lowercase());
     }
     if let Reply::Lock { view, slot, .. } = reply {
         let holder = view.holders.first().map(|holder| &holder.holder);
@@ -274,11 +281,10 @@ fn replied(reply: &Reply) -> String {
         let end = why.find(';').unwrap_or(why.len());
         return format!("not: {}", &why[..end]);
     }
-    first_word(reply).to_lowercase()
+    variant_name(reply).to_lowercase()
 }
 
-/// The name of a variant.
-fn first_word(value: &impl std::fmt::Debug) -> String {
+fn variant_name(value: &impl std::fmt::Debug) -> String {
     let text = format!("{value:?}");
     let end = text.find(|c: char| !c.is_alphanumeric());
     text[..end.unwrap_or(text.len())].to_owned()

@@ -4,9 +4,9 @@ use super::{Fault, MS, Plan};
 use crate::rand::Rand;
 
 impl Plan {
-    pub(super) fn echoes(&mut self) {
+    pub(super) fn set_up_late_messages(&mut self) {
         self.servers = 5;
-        self.trouble(
+        self.set_faults(
             200 * MS,
             &[
                 (Fault::IsolateLeader, 3),
@@ -24,13 +24,13 @@ impl Plan {
         self.load.think = 20 * MS;
     }
 
-    pub(super) fn sleepers(&mut self) {
+    pub(super) fn set_up_paused_leaders(&mut self) {
         let troubles = [
             (Fault::PauseLeader, 6),
             (Fault::CutOneWay, 1),
             (Fault::Mend, 1),
         ];
-        self.trouble(600 * MS, &troubles);
+        self.set_faults(600 * MS, &troubles);
         self.net.beat_drop_ppm = 500_000;
         self.net.delay_mean = 500_000;
         self.host.sync_mean = 100_000;
@@ -43,7 +43,7 @@ impl Plan {
         self.load.hold = 20 * MS;
     }
 
-    pub(super) fn duels(&mut self, rand: &mut Rand) {
+    pub(super) fn set_up_rival_candidates(&mut self, rand: &mut Rand) {
         let troubles = [
             (Fault::IsolateLeader, 4),
             (Fault::CutOneWay, 4),
@@ -51,7 +51,7 @@ impl Plan {
             (Fault::Crash, 3),
             (Fault::PowerCut, 1),
         ];
-        self.trouble(rand.log_uniform(80 * MS, 400 * MS), &troubles);
+        self.set_faults(rand.log_uniform(80 * MS, 400 * MS), &troubles);
         self.nemesis.down_mean = 60 * MS;
         self.nemesis.stall_mean = 200 * MS;
         self.host.sync_mean = 8 * MS;

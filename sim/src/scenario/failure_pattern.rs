@@ -92,15 +92,15 @@ impl FailurePattern {
     ];
 
     /// All patterns that are possible with `servers` servers, shuffled.
-    pub fn deck(rand: &mut Rand, servers: usize) -> Vec<Self> {
-        let can = |graph: &&Self| servers >= graph.facts().servers_min;
+    pub fn all_shuffled(rand: &mut Rand, servers: usize) -> Vec<Self> {
+        let can = |graph: &&Self| servers >= graph.properties().servers_min;
         let mut graphs: Vec<Self> = Self::ALL.iter().filter(can).copied().collect();
         rand.shuffle(&mut graphs);
         graphs
     }
 
     /// The mark that counts this pattern.
-    pub const fn mark(self) -> Mark {
+    pub const fn coverage_mark(self) -> Mark {
         match self {
             Self::Whole => Mark::GraphWhole,
             Self::Triangle => Mark::GraphTriangle,
@@ -128,7 +128,7 @@ impl FailurePattern {
         }
     }
 
-    const fn facts(self) -> PatternProperties {
+    const fn properties(self) -> PatternProperties {
         match self {
             Self::Whole
             | Self::Triangle
@@ -140,28 +140,28 @@ impl FailurePattern {
             | Self::Flapping
             | Self::Swizzle
             | Self::Unelected
-            | Self::Shunned => PatternProperties::of_links(3, 1_500 * MS),
+            | Self::Shunned => PatternProperties::for_links(3, 1_500 * MS),
             Self::QuorumLoss | Self::Constrained | Self::Howard => {
-                PatternProperties::of_links(5, 1_500 * MS)
+                PatternProperties::for_links(5, 1_500 * MS)
             }
-            Self::SiteLost => PatternProperties::of_links(3, SECOND),
-            Self::Killed | Self::Asked => PatternProperties::of_the_leader(300 * MS),
+            Self::SiteLost => PatternProperties::for_links(3, SECOND),
+            Self::Killed | Self::Asked => PatternProperties::for_leader_fault(300 * MS),
             Self::Stopped | Self::CutOff | Self::LowSpace | Self::HungDisk => {
-                PatternProperties::of_the_leader(SECOND)
+                PatternProperties::for_leader_fault(SECOND)
             }
-            Self::BlackHole => PatternProperties::of_the_leader(4 * SECOND),
-            Self::SlowDisk => PatternProperties::of_the_leader(8 * SECOND),
+            Self::BlackHole => PatternProperties::for_leader_fault(4 * SECOND),
+            Self::SlowDisk => PatternProperties::for_leader_fault(8 * SECOND),
         }
     }
 
     /// The time within which a leader must serve and stay.
-    pub const fn bound(self) -> Nanos {
-        self.facts().bound
+    pub const fn recovery_bound(self) -> Nanos {
+        self.properties().bound
     }
 
     /// Whether another server must lead afterwards.
-    pub const fn moves_the_leader(self) -> bool {
-        self.facts().moves_the_leader
+    pub const fn needs_new_leader(self) -> bool {
+        self.properties().moves_the_leader
     }
 }
 
@@ -174,7 +174,7 @@ struct PatternProperties {
 
 impl PatternProperties {
     /// A pattern of connections, in which the leader may stay the same.
-    const fn of_links(servers_min: usize, bound: Nanos) -> Self {
+    const fn for_links(servers_min: usize, bound: Nanos) -> Self {
         Self {
             servers_min,
             bound,
@@ -183,7 +183,7 @@ impl PatternProperties {
     }
 
     /// A fault of the leader.
-    const fn of_the_leader(bound: Nanos) -> Self {
+    const fn for_leader_fault(bound: Nanos) -> Self {
         Self {
             servers_min: 3,
             bound,

@@ -17,7 +17,7 @@ const FAULTS: [Scenario; 8] = [
 
 impl Plan {
     /// The plan of another scenario, in which clients also use limits and work queues.
-    pub(super) fn work(seed: u64) -> Self {
+    pub(super) fn with_limits_and_queues(seed: u64) -> Self {
         let mut rand = Rand::stream(seed, "work");
         let faults = FAULTS.get(rand.index(2 * FAULTS.len()));
         let mut plan = Self::draw(*faults.unwrap_or(&Scenario::Swarm), seed);

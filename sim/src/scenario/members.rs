@@ -4,7 +4,7 @@ use super::{Fault, MS, Plan, SECOND};
 use crate::rand::Rand;
 
 impl Plan {
-    pub(super) fn members(&mut self, rand: &mut Rand) {
+    pub(super) fn set_up_member_changes(&mut self, rand: &mut Rand) {
         self.servers = 9;
         self.host.founders = Some(rand.range(1, 5) as usize);
         self.safety = 24 * SECOND;
@@ -34,7 +34,7 @@ impl Plan {
             (Fault::Mend, 8),
             (Fault::HandOver, 1),
         ];
-        self.trouble(rand.log_uniform(150 * MS, SECOND), &troubles);
+        self.set_faults(rand.log_uniform(150 * MS, SECOND), &troubles);
         self.nemesis.down_mean = rand.log_uniform(20 * MS, SECOND);
         self.nemesis.stall_mean = 300 * MS;
         self.host.sync_mean = rand.log_uniform(50_000, 8 * MS);
@@ -43,30 +43,30 @@ impl Plan {
         self.net.replay_ppm = rand.log_uniform(100, 300_000);
         self.net.heavy_tail_ppm = rand.log_uniform(100, 20_000);
         if rand.chance(500_000) {
-            self.forgetful();
+            self.use_frequent_snapshots();
         }
-        self.close_zone(rand);
+        self.draw_zone_closures(rand);
     }
 
     /// In some seeds an operator closes the zone from time to time. This must stay the last draw,
     /// so that no other one changes.
-    pub(super) fn close_zone(&mut self, rand: &mut Rand) {
+    pub(super) fn draw_zone_closures(&mut self, rand: &mut Rand) {
         if rand.chance(400_000) {
             self.nemesis.closes_every = Some(rand.log_uniform(2 * SECOND, 12 * SECOND));
         }
     }
 
-    pub(super) fn arbiter(&mut self, rand: &mut Rand) {
-        self.stable_graphs(rand);
+    pub(super) fn set_up_arbiter(&mut self, rand: &mut Rand) {
+        self.set_up_failure_patterns(rand);
         self.servers = 5;
         // Each site has every third server, so the last site has only this one.
         self.host.arbiter = Some(2);
         if rand.chance(500_000) {
-            self.forgetful();
+            self.use_frequent_snapshots();
         }
     }
 
-    pub(super) fn roles(&mut self, rand: &mut Rand) {
+    pub(super) fn set_up_role_changes(&mut self, rand: &mut Rand) {
         self.servers = rand.range(3, 6) as usize;
         self.host.founders = Some(self.servers);
         self.host.arbiter = rand.chance(500_000).then_some(0);
@@ -86,9 +86,9 @@ impl Plan {
             (Fault::LowSpace, rand.below(2)),
             (Fault::Wipe, rand.below(2)),
         ];
-        self.trouble(rand.log_uniform(100 * MS, SECOND), &troubles);
+        self.set_faults(rand.log_uniform(100 * MS, SECOND), &troubles);
         self.nemesis.down_mean = rand.log_uniform(20 * MS, 2 * SECOND);
-        self.forgetful();
+        self.use_frequent_snapshots();
         self.host.snapshots.bytes = rand.log_uniform(2 << 10, 64 << 10);
         self.host.name_crash_ppm = 10_000;
         self.host.shuffle = true;
@@ -98,6 +98,6 @@ impl Plan {
         self.net.drop_ppm = rand.log_uniform(100, 60_000);
         self.net.replay_ppm = rand.log_uniform(100, 300_000);
         self.net.heavy_tail_ppm = rand.log_uniform(100, 20_000);
-        self.close_zone(rand);
+        self.draw_zone_closures(rand);
     }
 }

@@ -36,7 +36,7 @@ impl Plan {
 
 impl HostKnobs {
     /// A higher price than a real one is a fault, and ends with the others.
-    pub fn mend_price(&mut self) {
+    pub fn reset_work_cost(&mut self) {
         self.work_price = self.work_price.min(REAL_PRICES.1);
     }
 }

@@ -41,7 +41,7 @@ impl Plan {
         }
         let end = self.drain_at();
         let wishes = |client| {
-            let mut rand = Rand::nth(seed, "wishes", client);
+            let mut rand = Rand::nth_stream(seed, "wishes", client);
             let mut at = 200 * MS + rand.below(300 * MS);
             let mut wishes = Vec::new();
             while at < end {

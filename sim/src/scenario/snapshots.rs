@@ -64,22 +64,22 @@ impl SnapshotKnobs {
 impl Plan {
     /// Makes a snapshot every few slots, and keeps hardly any entries in memory for lagging
     /// servers.
-    pub(super) fn forgetful(&mut self) {
+    pub(super) fn use_frequent_snapshots(&mut self) {
         self.host.snapshots.bytes = 2 << 10;
         self.host.snapshots.window_slots = 2;
         self.host.segment_bytes = 48 << 10;
     }
 
     /// The disks of some or all servers fill up from time to time.
-    pub(super) fn full_disks(&mut self, rand: &mut Rand) {
-        self.forgetful();
+    pub(super) fn set_up_full_disks(&mut self, rand: &mut Rand) {
+        self.use_frequent_snapshots();
         let troubles = [
             (Fault::LowSpace, 6),
             (Fault::LowSpaces, 3),
             (Fault::Crash, 1),
             (Fault::CrashLeader, 1),
         ];
-        self.trouble(rand.log_uniform(200 * MS, 2 * SECOND), &troubles);
+        self.set_faults(rand.log_uniform(200 * MS, 2 * SECOND), &troubles);
         self.host.shuffle = true;
         self.host.chunk_drop_ppm = rand.log_uniform(100, 20_000);
         self.net.drop_ppm = rand.log_uniform(100, 20_000);
@@ -89,9 +89,9 @@ impl Plan {
 
     /// One server after another is down while the others truncate their logs, and comes back under
     /// load.
-    pub(super) fn cold_follower(&mut self, rand: &mut Rand) {
-        self.forgetful();
-        self.trouble(2 * SECOND, &[(Fault::Crash, 3), (Fault::CrashLeader, 1)]);
+    pub(super) fn set_up_cold_follower(&mut self, rand: &mut Rand) {
+        self.use_frequent_snapshots();
+        self.set_faults(2 * SECOND, &[(Fault::Crash, 3), (Fault::CrashLeader, 1)]);
         self.nemesis.down_mean = 4 * SECOND;
         self.host.shuffle = true;
         self.net.drop_ppm = rand.log_uniform(100, 100_000);

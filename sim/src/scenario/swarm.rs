@@ -10,8 +10,8 @@ const INPUT_MEAN_MAX: Nanos = MS / 10;
 
 impl Plan {
     /// Servers crash from time to time.
-    pub(super) fn lite(&mut self, rand: &mut Rand) {
-        self.trouble(
+    pub(super) fn set_up_crashes_only(&mut self, rand: &mut Rand) {
+        self.set_faults(
             rand.log_uniform(300 * MS, 3 * SECOND),
             &[
                 (Fault::Crash, 3),
@@ -23,7 +23,7 @@ impl Plan {
         self.host.shuffle = true;
     }
 
-    pub(super) fn swarm(&mut self, rand: &mut Rand) {
+    pub(super) fn set_up_swarm(&mut self, rand: &mut Rand) {
         self.servers = match rand.below(100) {
             0..5 => 1,
             5..8 => 2,
@@ -31,10 +31,10 @@ impl Plan {
             20..23 => 4,
             _ => 3,
         };
-        self.swarm_net(rand);
-        self.swarm_host(rand);
-        self.swarm_load(rand);
-        self.swarm_nemesis(rand);
+        self.draw_swarm_net(rand);
+        self.draw_swarm_host(rand);
+        self.draw_swarm_load(rand);
+        self.draw_swarm_nemesis(rand);
         if self.servers > 1 && rand.chance(400_000) {
             self.bad_clock = Some(rand.index(self.servers));
         }
@@ -44,17 +44,17 @@ impl Plan {
             self.nemesis.troubles.push((Fault::Wipe, 1 + total / 10));
         }
         if self.servers > 2 && rand.chance(200_000) {
-            self.swarm_members(rand);
+            self.draw_swarm_members(rand);
         }
         if self.bad_clock.is_some() && rand.chance(300_000) {
             let weight = rand.log_uniform(10, 1_000);
             self.nemesis.troubles.push((Fault::ClockFreeze, weight));
         }
-        self.close_zone(rand);
+        self.draw_zone_closures(rand);
     }
 
     /// Members also change, whatever other faults there are.
-    fn swarm_members(&mut self, rand: &mut Rand) {
+    fn draw_swarm_members(&mut self, rand: &mut Rand) {
         const ALL: &[Fault] = &[
             Fault::AddMember,
             Fault::RemoveMember,
@@ -76,7 +76,7 @@ impl Plan {
         }
     }
 
-    fn swarm_net(&mut self, rand: &mut Rand) {
+    fn draw_swarm_net(&mut self, rand: &mut Rand) {
         let mut some = |low, high| {
             if rand.chance(500_000) {
                 rand.log_uniform(low, high)
@@ -99,7 +99,7 @@ impl Plan {
     }
 
     /// Some seeds have links that are narrow for the messages of the simulated servers.
-    pub(super) fn narrow(&mut self, seed: u64) {
+    pub(super) fn draw_bandwidth(&mut self, seed: u64) {
         let mut rand = Rand::stream(seed, "narrow");
         if rand.chance(200_000) {
             self.net.bytes_per_s = rand.log_uniform(20_000, 5_000_000);
@@ -107,7 +107,7 @@ impl Plan {
     }
 
     /// In some seeds the servers are far apart.
-    pub(super) fn stretch(&mut self, seed: u64) {
+    pub(super) fn draw_distance(&mut self, seed: u64) {
         let mut rand = Rand::stream(seed, "stretch");
         if rand.chance(100_000) {
             self.net.distance = rand.log_uniform(MS, FAR);
@@ -115,7 +115,7 @@ impl Plan {
     }
 
     /// In some seeds requests are held back, and leases are renewed for other times.
-    pub(super) fn hold_requests(&mut self, seed: u64) {
+    pub(super) fn draw_request_delays(&mut self, seed: u64) {
         let mut rand = Rand::stream(seed, "held requests");
         if rand.chance(150_000) {
             self.nemesis.holds_every = Some(rand.log_uniform(SECOND, 6 * SECOND));
@@ -123,7 +123,7 @@ impl Plan {
         }
     }
 
-    fn swarm_host(&mut self, rand: &mut Rand) {
+    fn draw_swarm_host(&mut self, rand: &mut Rand) {
         self.host.sync_mean = rand.log_uniform(20_000, 20 * MS);
         if rand.chance(300_000) {
             self.host.slow_sync_ppm = rand.log_uniform(100, 10_000);
@@ -145,7 +145,7 @@ impl Plan {
         self.host.segment_bytes = 4096 * rand.log_uniform(64, 256);
     }
 
-    fn swarm_load(&mut self, rand: &mut Rand) {
+    fn draw_swarm_load(&mut self, rand: &mut Rand) {
         let load = &mut self.load;
         load.clients = rand.range(3, 14) as usize;
         load.keys = rand.log_uniform(1, 16) as usize;
@@ -171,7 +171,7 @@ impl Plan {
         load.read_ppm = rand.range(20_000, 400_000);
     }
 
-    fn swarm_nemesis(&mut self, rand: &mut Rand) {
+    fn draw_swarm_nemesis(&mut self, rand: &mut Rand) {
         const ALL: &[Fault] = &[
             Fault::Crash,
             Fault::CrashLeader,
@@ -205,7 +205,7 @@ impl Plan {
                 troubles.push((*trouble, rand.log_uniform(10, 1_000)));
             }
         }
-        self.trouble(rand.log_uniform(100 * MS, 5 * SECOND), &troubles);
+        self.set_faults(rand.log_uniform(100 * MS, 5 * SECOND), &troubles);
         self.nemesis.down_mean = rand.log_uniform(10 * MS, 3 * SECOND);
         self.nemesis.stall_mean = rand.log_uniform(20 * MS, 5 * SECOND);
     }

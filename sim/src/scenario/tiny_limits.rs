@@ -62,18 +62,18 @@ impl TinyLimits {
     pub(super) fn draw(seed: u64) -> Self {
         let mut rand = Rand::stream(seed, "limits");
         match rand.below(10) {
-            0 => Self::some(&mut rand, 1_000_000),
-            1..4 => Self::some(&mut rand, 300_000),
+            0 => Self::draw_some(&mut rand, 1_000_000),
+            1..4 => Self::draw_some(&mut rand, 300_000),
             _ => Self::default(),
         }
     }
 
     /// Makes all limits tiny.
-    pub(super) fn all(seed: u64) -> Self {
-        Self::some(&mut Rand::stream(seed, "limits"), 1_000_000)
+    pub(super) fn draw_all(seed: u64) -> Self {
+        Self::draw_some(&mut Rand::stream(seed, "limits"), 1_000_000)
     }
 
-    fn some(rand: &mut Rand, each_ppm: u64) -> Self {
+    fn draw_some(rand: &mut Rand, each_ppm: u64) -> Self {
         let mut some = |low, high| {
             let drawn = rand.log_uniform(low, high);
             rand.chance(each_ppm).then_some(drawn as usize)
@@ -116,7 +116,7 @@ const FRAME_SMALL: usize = 1 << 10;
 impl Plan {
     /// Makes clients patient enough for slow clusters. Otherwise they would only retry, and never
     /// get an answer.
-    pub(super) fn bound(&mut self, limits: TinyLimits) {
+    pub(super) fn apply_tiny_limits(&mut self, limits: TinyLimits) {
         if limits.entry_commands.is_some_and(|few| few < COMMANDS_FEW) {
             self.load.patience = self.load.patience.max(SECOND);
             self.host.sync_mean = self.host.sync_mean.min(4 * MS);

@@ -6,7 +6,7 @@ use crate::rand::Rand;
 impl Plan {
     /// All clients want one or two locks, wait for them and disconnect, while servers crash or are
     /// drained.
-    pub(super) fn crowd(&mut self, rand: &mut Rand) {
+    pub(super) fn set_up_contention(&mut self, rand: &mut Rand) {
         let troubles = [
             (Fault::Crash, 2),
             (Fault::CrashLeader, 2),
@@ -14,7 +14,7 @@ impl Plan {
             (Fault::Drain, 1),
             (Fault::Mend, 2),
         ];
-        self.trouble(rand.log_uniform(SECOND, 4 * SECOND), &troubles);
+        self.set_faults(rand.log_uniform(SECOND, 4 * SECOND), &troubles);
         self.nemesis.down_mean = SECOND;
         let load = &mut self.load;
         load.clients = rand.range(20, 40) as usize;
@@ -33,7 +33,7 @@ impl Plan {
 
     /// Disks return to an older state or are damaged, while servers crash and leaders are
     /// disconnected.
-    pub(super) fn old_disks(&mut self, rand: &mut Rand) {
+    pub(super) fn set_up_old_disks(&mut self, rand: &mut Rand) {
         let troubles = [
             (Fault::SetBack, 6),
             (Fault::Damage, 2),
@@ -43,7 +43,7 @@ impl Plan {
             (Fault::Isolate, 1),
             (Fault::Mend, 3),
         ];
-        self.trouble(rand.log_uniform(300 * MS, SECOND), &troubles);
+        self.set_faults(rand.log_uniform(300 * MS, SECOND), &troubles);
         self.servers = if rand.chance(500_000) { 3 } else { 5 };
         self.host.dated = true;
         self.nemesis.down_mean = 200 * MS;
@@ -51,14 +51,14 @@ impl Plan {
 
     /// One server after another is disconnected for longer than answers are remembered, while
     /// clients send it requests.
-    pub(super) fn castaway(&mut self, rand: &mut Rand) {
+    pub(super) fn set_up_long_isolation(&mut self, rand: &mut Rand) {
         let troubles = [
             (Fault::Isolate, 3),
             (Fault::IsolateLeader, 1),
             (Fault::Crash, 1),
             (Fault::Mend, 2),
         ];
-        self.trouble(40 * SECOND, &troubles);
+        self.set_faults(40 * SECOND, &troubles);
         self.safety = 160 * SECOND;
         let load = &mut self.load;
         load.clients = 6;
@@ -73,7 +73,7 @@ impl Plan {
 
     /// Clients keep their leases for long and renew them for other times, push items and change
     /// limits, while their requests wait in balancers and at paused servers.
-    pub(super) fn late_requests(&mut self, rand: &mut Rand) {
+    pub(super) fn set_up_late_requests(&mut self, rand: &mut Rand) {
         let troubles = [
             (Fault::HoldRequests, 12),
             (Fault::HoldRequestsLong, 3),
@@ -81,7 +81,7 @@ impl Plan {
             (Fault::Pause, 3),
             (Fault::CrashLeader, 1),
         ];
-        self.trouble(3 * SECOND, &troubles);
+        self.set_faults(3 * SECOND, &troubles);
         self.safety = 160 * SECOND;
         self.host.limits.queue_items = Some(rand.range(4, 16) as usize);
         let load = &mut self.load;
@@ -96,7 +96,7 @@ impl Plan {
 
     /// An operator gives and removes rights, while some servers are disconnected and learn of it
     /// late.
-    pub(super) fn rights(&mut self, rand: &mut Rand) {
+    pub(super) fn set_up_rights(&mut self, rand: &mut Rand) {
         let troubles = [
             (Fault::ChangeRight, 8),
             (Fault::Isolate, 2),
@@ -104,7 +104,7 @@ impl Plan {
             (Fault::Crash, 2),
             (Fault::Mend, 2),
         ];
-        self.trouble(rand.log_uniform(300 * MS, 3 * SECOND), &troubles);
+        self.set_faults(rand.log_uniform(300 * MS, 3 * SECOND), &troubles);
         self.users = rand.range(2, 4) as usize;
         self.safety = 40 * SECOND;
         let load = &mut self.load;

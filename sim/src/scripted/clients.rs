@@ -15,7 +15,7 @@ use tenure_core::protocol::lock_set::LockSet;
 
 impl ScriptedCluster {
     /// The connection of the client with this name, which stays the same.
-    fn client(&mut self, name: &str) -> u64 {
+    fn client_connection(&mut self, name: &str) -> u64 {
         let known = self.clients.iter().position(|other| other == name);
         let place = known.unwrap_or_else(|| {
             self.clients.push(name.to_owned());
@@ -32,7 +32,7 @@ impl ScriptedCluster {
 
     /// A client asks a server for the lock.
     pub fn acquire(&mut self, client: &str, number: usize, ttl_ms: u64, wait_ms: u64) {
-        let conn = self.client(client);
+        let conn = self.client_connection(client);
         let request = Request {
             zone: ZoneId::new(0),
             principal: Principal::Local,
@@ -46,27 +46,33 @@ impl ScriptedCluster {
                 wait_ms,
                 holder: Bytes::copy_from_slice(client.as_bytes()),
                 ..Acquire::of(
-                    LockSet::one(self.key(), Mode::Exclusive),
+                    LockSet::one(self.lock_key(), Mode::Exclusive),
                     Term::Lease { ttl_ms },
                 )
             }),
         };
-        self.note(number - 1, &format!("{client} asks for the lock"));
+        self.record_event(number - 1, &format!("{client} asks for the lock"));
         let tag = Tag { conn, request: 1 };
-        self.hand(number - 1, Input::request(tag, request));
-        self.settle();
+        self.push_input(number - 1, Input::request(tag, request));
+        self.run_until_idle();
     }
 
     /// A client reads the lock at a server.
-    pub fn read(&mut self, client: &str, number: usize) {
-        self.note(number - 1, &format!("{client} asks who holds the lock"));
-        self.send_query(client, number, Query::Inspect { key: self.key() });
-        self.settle();
+    pub fn read_lock(&mut self, client: &str, number: usize) {
+        self.record_event(number - 1, &format!("{client} asks who holds the lock"));
+        self.send_query(
+            client,
+            number,
+            Query::Inspect {
+                key: self.lock_key(),
+            },
+        );
+        self.run_until_idle();
     }
 
     /// Puts a client's query into the inbox of a server.
     pub(super) fn send_query(&mut self, client: &str, number: usize, query: Query) {
-        let conn = self.client(client);
+        let conn = self.client_connection(client);
         let request = Request {
             zone: ZoneId::new(0),
             principal: Principal::Local,
@@ -79,15 +85,15 @@ impl ScriptedCluster {
             ask: ClientRequest::Read(query),
         };
         let tag = Tag { conn, request: 2 };
-        self.hand(number - 1, Input::request(tag, request));
+        self.push_input(number - 1, Input::request(tag, request));
     }
 
-    fn key(&self) -> Key {
+    fn lock_key(&self) -> Key {
         Key::from_path(&self.lock).unwrap_or_else(|error| panic!("a key: {error}"))
     }
 
     /// A client with a grant writes to the storage behind the lock, with its fence.
-    pub fn write(&mut self, client: &str) {
+    pub fn write_with_fence(&mut self, client: &str) {
         let Some(fence) = self.fences.get(client).copied() else {
             panic!("{client} was granted nothing");
         };
@@ -103,11 +109,11 @@ impl ScriptedCluster {
     }
 
     /// An operator asks a server to add `newcomer` as a voter, and starts the newcomer.
-    pub fn let_in(&mut self, newcomer: usize, number: usize) {
+    pub fn add_voter(&mut self, newcomer: usize, number: usize) {
         let change = Change::Add(member(newcomer - 1, false));
-        self.configure(number, change, &format!("let {newcomer} vote"));
-        self.checkers.advance(&mut self.marks);
-        self.servers[newcomer - 1].joined = Some(self.checkers.history.shared().clone());
+        self.request_change(number, change, &format!("let {newcomer} vote"));
+        self.checkers.apply_chosen(&mut self.marks);
+        self.servers[newcomer - 1].joined = Some(self.checkers.history.shared_config().clone());
         self.power_on(newcomer);
     }
 
@@ -115,20 +121,20 @@ impl ScriptedCluster {
     pub fn drain(&mut self, member: usize, number: usize) {
         let node = node_id(member - 1);
         let change = Change::Drain { node, drains: true };
-        self.configure(number, change, &format!("drain {member}"));
+        self.request_change(number, change, &format!("drain {member}"));
     }
 
     /// An operator asks a server to remove `member` from the cluster.
     pub fn remove(&mut self, member: usize, number: usize) {
         let node = node_id(member - 1);
-        self.configure(number, Change::Remove { node }, &format!("remove {member}"));
+        self.request_change(number, Change::Remove { node }, &format!("remove {member}"));
     }
 
-    fn configure(&mut self, number: usize, change: Change, wish: &str) {
-        self.checkers.advance(&mut self.marks);
-        let asked = operator::asks(self.checkers.history.shared(), change, 1);
-        self.note(number - 1, &format!("the operator asks it to {wish}"));
-        self.hand(number - 1, asked);
-        self.settle();
+    fn request_change(&mut self, number: usize, change: Change, wish: &str) {
+        self.checkers.apply_chosen(&mut self.marks);
+        let asked = operator::change_request(self.checkers.history.shared_config(), change, 1);
+        self.record_event(number - 1, &format!("the operator asks it to {wish}"));
+        self.push_input(number - 1, asked);
+        self.run_until_idle();
     }
 }

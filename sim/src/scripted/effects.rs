@@ -1,7 +1,7 @@
 //! Carries out the outputs of servers: delivers messages, and stores data.
 
 use super::{InTransit, ScriptedCluster, WORDS_MAX};
-use crate::run::transcript::{said, words};
+use crate::run::transcript::{describe_message, describe_output};
 use crate::server::{ServerState, index_of, node_id};
 use tenure_core::node::input::Input;
 use tenure_core::node::output::{Output, Reply};
@@ -9,7 +9,7 @@ use tenure_core::protocol::answer::Answer;
 use tenure_core::replica::message::Message;
 
 impl ScriptedCluster {
-    pub(super) fn hand(&mut self, index: usize, input: Input) {
+    pub(super) fn push_input(&mut self, index: usize, input: Input) {
         if let Some(process) = self.servers[index].process() {
             process.inbox.push_back(input);
         }
@@ -17,9 +17,9 @@ impl ScriptedCluster {
 
     /// Lets everything happen that can happen without time: messages arrive, disks store, servers
     /// run.
-    pub(super) fn settle(&mut self) {
+    pub(super) fn run_until_idle(&mut self) {
         for _ in 0..WORDS_MAX {
-            let moved = self.deliver_one() || self.store_one() || self.run_one();
+            let moved = self.deliver_one() || self.finish_one_disk_op() || self.run_one_server();
             if !moved {
                 return;
             }
@@ -43,7 +43,7 @@ impl ScriptedCluster {
         } = word;
         if self.servers[to].boot() == boots.1 {
             let (from, boot) = (node_id(from), boots.0);
-            self.hand(
+            self.push_input(
                 to,
                 Input::Peer {
                     from,
@@ -55,7 +55,7 @@ impl ScriptedCluster {
         true
     }
 
-    fn store_one(&mut self) -> bool {
+    fn finish_one_disk_op(&mut self) -> bool {
         let fast =
             |index: &usize| !self.slow_disks.contains(index) && !self.disks[*index].is_empty();
         let Some(index) = (0..self.servers.len()).find(fast) else {
@@ -63,14 +63,14 @@ impl ScriptedCluster {
         };
         if let Some(done) = self.disks[index].pop_front() {
             let (checkers, marks) = (&mut self.checkers, &mut self.marks);
-            let next = self.servers[index].disk_done(self.now, done, checkers, marks);
+            let next = self.servers[index].on_disk_done(self.now, done, checkers, marks);
             self.disks[index].extend(next.map(|(_, done)| done));
-            self.checkers.advance(&mut self.marks);
+            self.checkers.apply_chosen(&mut self.marks);
         }
         true
     }
 
-    fn run_one(&mut self) -> bool {
+    fn run_one_server(&mut self) -> bool {
         let has_input = |index: &usize| {
             let server = &self.servers[*index];
             let process = server.process_ref();
@@ -79,31 +79,31 @@ impl ScriptedCluster {
         let Some(index) = (0..self.servers.len()).find(has_input) else {
             return false;
         };
-        self.run(index);
+        self.run_server(index);
         true
     }
 
-    pub(super) fn run(&mut self, index: usize) {
+    pub(super) fn run_server(&mut self, index: usize) {
         self.checkers.errors.now = self.now;
-        let outputs = self.servers[index].round(self.now);
+        let outputs = self.servers[index].run_round(self.now);
         let (server, marks) = (&self.servers[index], &mut self.marks);
-        self.checkers.watch(server, &outputs, marks);
+        self.checkers.observe_round(server, &outputs, marks);
         for output in outputs {
-            if let Some(mut words) = words(&output) {
+            if let Some(mut words) = describe_output(&output) {
                 if let Output::Send { to, message } = &output
                     && self.is_lost(index, index_of(*to), message)
                 {
                     words.push_str("  [lost]");
                 }
-                self.note(index, &words);
+                self.record_event(index, &words);
             }
-            self.carry_out(index, output);
+            self.handle_output(index, output);
         }
         let begun = self.servers[index].begin_sync(self.now, &mut self.marks);
         self.disks[index].extend(begun.map(|(_, done)| done));
     }
 
-    fn carry_out(&mut self, index: usize, output: Output) {
+    fn handle_output(&mut self, index: usize, output: Output) {
         match output {
             Output::Send { to, message } => self.send(index, index_of(to), message),
             Output::Reply { tag, reply } => {
@@ -130,8 +130,8 @@ impl ScriptedCluster {
                 self.disks[index].extend(begun.map(|(_, done)| done));
             }
             Output::Load { from: first, upto } => {
-                let entries = self.servers[index].load(first, upto);
-                self.hand(index, Input::Loaded { first, entries });
+                let entries = self.servers[index].load_entries(first, upto);
+                self.push_input(index, Input::Loaded { first, entries });
             }
             Output::SnapshotChunk {
                 slot,
@@ -157,7 +157,7 @@ impl ScriptedCluster {
             }
             Output::LoadChunk { id, index: chunk } => {
                 let bytes = self.servers[index].load_chunk(id, chunk);
-                self.hand(
+                self.push_input(
                     index,
                     Input::ChunkLoaded {
                         id,
@@ -166,7 +166,7 @@ impl ScriptedCluster {
                     },
                 );
             }
-            Output::Halt { .. } => self.stop(index),
+            Output::Halt { .. } => self.stop_server(index),
             Output::StoreLevel { .. } => {
                 unreachable!("a simulated cluster begins at the latest level")
             }
@@ -175,14 +175,14 @@ impl ScriptedCluster {
     }
 
     /// The server stops, and does not restart by itself.
-    fn stop(&mut self, index: usize) {
+    fn stop_server(&mut self, index: usize) {
         self.servers[index].life = ServerState::Down;
         self.servers[index].start += 1;
         self.disks[index].clear();
     }
 
     fn is_lost(&self, from: usize, to: usize, message: &Message) -> bool {
-        let said = said(message).unwrap_or_default();
+        let said = describe_message(message).unwrap_or_default();
         let mut lost = self.lost.iter();
         self.cut.contains(&(from, to))
             || lost.any(|(a, b, kind)| (*a, *b) == (from, to) && said.starts_with(kind))

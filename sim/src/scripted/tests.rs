@@ -21,14 +21,14 @@ fn node(stage: &ScriptedCluster, number: usize) -> &Node {
 /// Sends many lists to the leader at once. Returns whether it still leads after it has answered them.
 fn leads_after_lists(differ: fn(&mut HostKnobs)) -> bool {
     let mut stage = ScriptedCluster::new(3, 0, differ);
-    let leader = stage.elect();
+    let leader = stage.wait_for_leader();
     for lock in 0..LOCKS {
-        stage.lock(format!("held/{lock}"));
+        stage.set_lock_path(format!("held/{lock}"));
         stage.acquire(&format!("holder {lock}"), leader, 60_000, 0);
-        stage.pass(5);
+        stage.advance_ms(5);
     }
     let before = node(&stage, leader);
-    let (ballot, work) = (before.view().ballot, before.work());
+    let (ballot, work) = (before.view().ballot, before.total_work());
     for reader in 0..LISTS {
         let listing = Listing {
             limit: LOCKS,
@@ -36,9 +36,9 @@ fn leads_after_lists(differ: fn(&mut HostKnobs)) -> bool {
         };
         stage.send_query(&format!("reader {reader}"), leader, Query::List(listing));
     }
-    stage.pass(3_000);
+    stage.advance_ms(3_000);
     let after = node(&stage, leader);
-    let took = (after.work() - work) * PRICE;
+    let took = (after.total_work() - work) * PRICE;
     assert!(
         u128::from(took) > 3 * ELECTION_TIMEOUT.as_nanos(),
         "{took} ns"

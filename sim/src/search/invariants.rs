@@ -6,13 +6,13 @@ use tenure_core::base::ids::{Ballot, Slot};
 use tenure_core::entry::EntryKind;
 use tenure_core::replica::record::Record;
 
-pub(super) fn check(world: &World) -> Result<(), String> {
-    let chosen = chosen(world)?;
-    nothing_is_chosen_above_a_stop_sign(world, &chosen)?;
-    later_ballots_propose_what_is_chosen(world, &chosen)?;
+pub(super) fn check_invariants(world: &World) -> Result<(), String> {
+    let chosen = chosen_values(world)?;
+    check_stop_sign_is_last(world, &chosen)?;
+    check_later_proposals(world, &chosen)?;
     for server in &world.servers {
-        knows_only_what_is_chosen(server, &chosen)?;
-        accepts_without_a_hole(server)?;
+        check_decided_is_chosen(server, &chosen)?;
+        check_no_accept_gap(server)?;
         server
             .replica
             .audit()
@@ -26,10 +26,10 @@ type ChosenValues = BTreeMap<Slot, (Ballot, u64)>;
 
 /// The values that a majority of disks has under one ballot. There must be at most one for each
 /// slot.
-fn chosen(world: &World) -> Result<ChosenValues, String> {
+fn chosen_values(world: &World) -> Result<ChosenValues, String> {
     let mut votes: BTreeMap<(Slot, Ballot), (u64, usize)> = BTreeMap::new();
     for server in &world.servers {
-        for record in server.image() {
+        for record in server.durable_records() {
             if let Record::Accepted {
                 ballot,
                 slot,
@@ -68,7 +68,7 @@ fn voters_of(world: &World, ballot: Ballot) -> usize {
 
 /// The stop-sign lemma: an epoch ends where its stop-sign is chosen (rule 28), and only one
 /// stop-sign is chosen.
-fn nothing_is_chosen_above_a_stop_sign(world: &World, chosen: &ChosenValues) -> Result<(), String> {
+fn check_stop_sign_is_last(world: &World, chosen: &ChosenValues) -> Result<(), String> {
     for record in world.servers.iter().flat_map(|server| server.records()) {
         if let Record::Accepted { slot, entry, .. } = record
             && entry.kind() == EntryKind::Stop
@@ -88,10 +88,7 @@ fn nothing_is_chosen_above_a_stop_sign(world: &World, chosen: &ChosenValues) -> 
 }
 
 /// Every proposal above a chosen ballot has the chosen value: P2c of Paxos Made Simple, §2.2.
-fn later_ballots_propose_what_is_chosen(
-    world: &World,
-    chosen: &ChosenValues,
-) -> Result<(), String> {
+fn check_later_proposals(world: &World, chosen: &ChosenValues) -> Result<(), String> {
     for record in world.servers.iter().flat_map(|server| server.records()) {
         if let Record::Accepted {
             ballot,
@@ -111,7 +108,7 @@ fn later_ballots_propose_what_is_chosen(
     Ok(())
 }
 
-fn knows_only_what_is_chosen(server: &Server, chosen: &ChosenValues) -> Result<(), String> {
+fn check_decided_is_chosen(server: &Server, chosen: &ChosenValues) -> Result<(), String> {
     let mut slot = Slot::new(1);
     while slot <= server.replica.decided() {
         let held = server.replica.decided_entry(slot).map(|entry| entry.hash());
@@ -130,8 +127,8 @@ fn knows_only_what_is_chosen(server: &Server, chosen: &ChosenValues) -> Result<(
 /// The accept lemma: a server accepts a slot under a ballot only if it has accepted, or knows as
 /// decided, every slot between the ballot's base and this one. So what a leader learns in phase 1
 /// has no hole that could hide a value (rules 1 and 2, F7).
-fn accepts_without_a_hole(server: &Server) -> Result<(), String> {
-    let image = server.image();
+fn check_no_accept_gap(server: &Server) -> Result<(), String> {
+    let image = server.durable_records();
     let has = |slot: Slot, ballot: Ballot| {
         slot <= server.replica.decided()
             || image.iter().any(|record| match record {

@@ -2,7 +2,7 @@
 //! forgotten, because states that differ only in them are equivalent, and most states do.
 
 use super::InjectedBug;
-use super::model::{Server, World, print_of};
+use super::model::{Server, World, fingerprint_of};
 use std::rc::Rc;
 use tenure_core::base::ids::{Ballot, NodeId, Slot};
 use tenure_core::entry::EntryKind;
@@ -22,7 +22,7 @@ pub(super) struct SentMessage {
 
 /// Whether a message matters for agreement. Pings, votes and refusals only prevent needless
 /// elections.
-const fn matters(message: &Message) -> bool {
+const fn is_relevant(message: &Message) -> bool {
     matches!(
         message,
         Message::Prepare { .. }
@@ -34,7 +34,7 @@ const fn matters(message: &Message) -> bool {
 
 impl InjectedBug {
     /// Applies the deliberate bug to a message.
-    fn tell(self, message: &mut Message) {
+    fn corrupt_message(self, message: &mut Message) {
         if let Message::Promise {
             first,
             decided,
@@ -53,49 +53,49 @@ impl InjectedBug {
 
 impl World {
     /// The receiver's state after a message, and the messages that it sends in answer.
-    pub(super) fn heard(
+    pub(super) fn try_deliver(
         &self,
         word: &SentMessage,
     ) -> Result<(Server, Vec<(NodeId, Message)>), String> {
         let mut server = Server::clone(&self.servers[word.to]);
         let (mut effects, mut said) = (Vec::new(), Vec::new());
-        server.hear(word, &mut effects);
-        server.store(effects, None, &mut said)?;
-        server.seal();
+        server.receive(word, &mut effects);
+        server.perform_and_store(effects, None, &mut said)?;
+        server.update_fingerprint();
         Ok((server, said))
     }
 
     /// Adds sent messages to the state, without those that have no effect.
-    pub(super) fn say(&mut self, from: (usize, u64), said: Vec<(NodeId, Message)>) {
+    pub(super) fn add_messages(&mut self, from: (usize, u64), said: Vec<(NodeId, Message)>) {
         for (to, message) in said {
-            if let Some(word) = self.word_of(from, to, message)
-                && (self.remembers || !self.is_dead(&word))
-                && let Err(place) = self.place_of(&word)
+            if let Some(word) = self.to_sent_message(from, to, message)
+                && (self.remembers || !self.is_obsolete(&word))
+                && let Err(place) = self.message_position(&word)
             {
                 Rc::make_mut(&mut self.words).insert(place, Rc::new(word));
             }
         }
         if !self.remembers {
-            self.bury(from.0);
+            self.prune_messages(from.0);
         }
     }
 
     /// The message as the search stores it; none if it does not matter for agreement.
-    pub(super) fn word_of(
+    pub(super) fn to_sent_message(
         &self,
         (from, boot): (usize, u64),
         to: NodeId,
         mut message: Message,
     ) -> Option<SentMessage> {
-        if !matters(&message) {
+        if !is_relevant(&message) {
             return None;
         }
         if let Some(lie) = self.lie {
-            lie.tell(&mut message);
+            lie.corrupt_message(&mut message);
         }
         let to = to.get() as usize - 1;
         let boots = (boot, self.servers[to].boot);
-        let print = print_of(&(from, to, boots, &message));
+        let print = fingerprint_of(&(from, to, boots, &message));
         Some(SentMessage {
             print,
             from,
@@ -106,22 +106,22 @@ impl World {
     }
 
     /// The position of a message in the sorted list, or where to insert it.
-    pub(super) fn place_of(&self, word: &SentMessage) -> Result<usize, usize> {
+    pub(super) fn message_position(&self, word: &SentMessage) -> Result<usize, usize> {
         self.words
             .binary_search_by_key(&word.print, |word| word.print)
     }
 
     /// Forgets the messages to server `index` that have no effect any more. Only events at the
     /// receiver can cause that.
-    pub(super) fn bury(&mut self, index: usize) {
-        let alive = |word: &&Rc<SentMessage>| word.to != index || !self.is_dead(word);
+    pub(super) fn prune_messages(&mut self, index: usize) {
+        let alive = |word: &&Rc<SentMessage>| word.to != index || !self.is_obsolete(word);
         let words: Vec<Rc<SentMessage>> = self.words.iter().filter(alive).cloned().collect();
         if words.len() < self.words.len() {
             self.words = Rc::new(words);
         }
     }
 
-    pub(super) fn is_dead(&self, word: &SentMessage) -> bool {
+    pub(super) fn is_obsolete(&self, word: &SentMessage) -> bool {
         let server = &self.servers[word.to];
         // The start to which it was sent has crashed.
         if server.boot != word.boots.1 {
@@ -135,20 +135,22 @@ impl World {
         if ballot < server.promise {
             return true;
         }
-        could_only_repeat(server, ballot, &word.message) && self.repeats(word)
+        is_redundant_forever(server, ballot, &word.message) && self.is_redundant(word)
     }
 
     /// Whether a message leaves its receiver unchanged, and causes only messages that were already
     /// sent.
-    fn repeats(&self, word: &SentMessage) -> bool {
-        let Ok((server, said)) = self.heard(word) else {
+    fn is_redundant(&self, word: &SentMessage) -> bool {
+        let Ok((server, said)) = self.try_deliver(word) else {
             return false; // it violates a property: let the search find that
         };
         let before = &self.servers[word.to];
         server.print == before.print
             && said.into_iter().all(|(to, message)| {
-                let word = self.word_of((word.to, before.boot), to, message);
-                word.is_none_or(|word| self.place_of(&word).is_ok() || self.is_dead(&word))
+                let word = self.to_sent_message((word.to, before.boot), to, message);
+                word.is_none_or(|word| {
+                    self.message_position(&word).is_ok() || self.is_obsolete(&word)
+                })
             })
     }
 }
@@ -169,7 +171,7 @@ const fn ballot_of(message: &Message) -> Option<Ballot> {
 /// what was accepted below its ballot, and that can't grow. An accept may still have an effect
 /// while it waits for earlier slots, but not when all its entries are stored and its decided slot
 /// is known.
-fn could_only_repeat(server: &Server, ballot: Ballot, message: &Message) -> bool {
+fn is_redundant_forever(server: &Server, ballot: Ballot, message: &Message) -> bool {
     match message {
         Message::Promise { .. } | Message::Accepted { .. } => true,
         Message::Prepare { .. } => ballot == server.promise,
@@ -180,14 +182,14 @@ fn could_only_repeat(server: &Server, ballot: Ballot, message: &Message) -> bool
             ..
         } => {
             let slots = (first.get()..).take(entries.len()).map(Slot::new);
-            let mut held = slots.map(|slot| holds(server, slot, ballot));
+            let mut held = slots.map(|slot| has_accepted(server, slot, ballot));
             server.replica.decided() >= *commit && held.all(|held| held)
         }
         _ => false,
     }
 }
 
-fn holds(server: &Server, slot: Slot, under: Ballot) -> bool {
+fn has_accepted(server: &Server, slot: Slot, under: Ballot) -> bool {
     let is_it = |record: &Record| matches!(record, Record::Accepted { slot: held, ballot, .. } if *held == slot && *ballot == under);
-    server.image().iter().any(is_it)
+    server.durable_records().iter().any(is_it)
 }

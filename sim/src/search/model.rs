@@ -7,7 +7,7 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::rc::Rc;
-use tenure_core::base::hash::{hash64, hash64_after};
+use tenure_core::base::hash::{hash64, hash64_seeded};
 use tenure_core::base::ids::{Ballot, Boot, ClusterId, NodeId, RecordNo, Seed, Slot, TraceId};
 use tenure_core::base::time::{ClusterTime, HostTime};
 use tenure_core::config::{Change, Config, Member, Membership, SharedConfig};
@@ -82,7 +82,7 @@ pub(super) struct World {
     print: u64,
 }
 
-pub(super) fn print_of(value: &impl std::fmt::Debug) -> u64 {
+pub(super) fn fingerprint_of(value: &impl std::fmt::Debug) -> u64 {
     thread_local! {
         static TEXT: RefCell<String> = const { RefCell::new(String::new()) };
     }
@@ -94,9 +94,9 @@ pub(super) fn print_of(value: &impl std::fmt::Debug) -> u64 {
     })
 }
 
-fn print_all(first: u64, parts: impl Iterator<Item = u64>) -> u64 {
+fn combine_fingerprints(first: u64, parts: impl Iterator<Item = u64>) -> u64 {
     parts.fold(first, |print, part| {
-        hash64_after(print, &part.to_le_bytes())
+        hash64_seeded(print, &part.to_le_bytes())
     })
 }
 
@@ -111,17 +111,17 @@ fn config(index: usize, servers: usize) -> Config {
 }
 
 /// The shared configuration after an operator asked to remove the last server.
-fn shrinking(servers: usize) -> SharedConfig {
+fn config_removing_last(servers: usize) -> SharedConfig {
     let shared = config(0, servers).shared().clone();
     let node = NodeId::new(servers as u64);
     let (at, change) = (Slot::new(1), Change::Remove { node });
-    let changed = shared.apply(at, ClusterTime::ZERO, "", shared.mark().change, &change);
+    let changed = shared.apply(at, ClusterTime::ZERO, "", shared.version().change, &change);
     changed.unwrap_or_else(|refused| panic!("all but one are a cluster: {refused}"))
 }
 
 /// A replica that has heard from the first start of each peer. Otherwise states would differ only
 /// by which peers a replica has heard from.
-fn start(index: usize, servers: usize, recovered: RecoveredState) -> Replica {
+fn start_replica(index: usize, servers: usize, recovered: RecoveredState) -> Replica {
     let boot = recovered.boot;
     // The first entry of each leader must be a different value.
     let note = Bytes::from(format!("{index}.{boot}"));
@@ -143,7 +143,7 @@ impl Server {
         };
         let mut server = Self {
             index,
-            replica: start(index, servers, recovered),
+            replica: start_replica(index, servers, recovered),
             boot: 1,
             promise: Ballot::ZERO,
             membership: None,
@@ -154,22 +154,22 @@ impl Server {
             held: Vec::new(),
             print: 0,
         };
-        server.seal();
+        server.update_fingerprint();
         server
     }
 
-    pub(super) fn seal(&mut self) {
+    pub(super) fn update_fingerprint(&mut self) {
         let state = (
             &self.replica,
             (self.boot, self.promise, &self.promising, &self.membership),
             (&self.records, self.durable, self.before),
             &self.held,
         );
-        self.print = print_of(&state);
+        self.print = fingerprint_of(&state);
     }
 
     /// Delivers a message to the replica.
-    pub(super) fn hear(&mut self, word: &SentMessage, effects: &mut Vec<Effect>) {
+    pub(super) fn receive(&mut self, word: &SentMessage, effects: &mut Vec<Effect>) {
         let (from, boot) = (NodeId::new(word.from as u64 + 1), Boot::new(word.boots.0));
         let message = word.message.clone();
         self.replica.on_message(NOW, from, boot, message, effects);
@@ -180,8 +180,7 @@ impl Server {
         &self.records
     }
 
-    /// The durable records.
-    pub(super) fn image(&self) -> &[Record] {
+    pub(super) fn durable_records(&self) -> &[Record] {
         &self.records[..self.durable]
     }
 
@@ -226,7 +225,7 @@ impl Server {
         }
         let starts = best
             .iter()
-            .filter_map(|(slot, found)| found.entry.start_at(*slot));
+            .filter_map(|(slot, found)| found.entry.leader_start_at(*slot));
         let started = starts.max().unwrap_or_default();
         let recovered = RecoveredState {
             boot: Boot::new(self.boot),
@@ -238,7 +237,7 @@ impl Server {
             followed,
             bytes: 0,
         };
-        self.replica = start(self.index, servers, recovered);
+        self.replica = start_replica(self.index, servers, recovered);
     }
 
     fn is_durable(&self, until: DurabilityBarrier) -> bool {
@@ -252,7 +251,7 @@ impl Server {
     }
 
     /// Sends the messages whose promises and records are durable.
-    fn release(&mut self, said: &mut Vec<(NodeId, Message)>) {
+    fn release_messages(&mut self, said: &mut Vec<(NodeId, Message)>) {
         for (until, to, message) in std::mem::take(&mut self.held) {
             if self.is_durable(until) {
                 said.push((to, message));
@@ -264,7 +263,7 @@ impl Server {
 
     /// Carries out the effects of the replica and stores its records. Returns whether the server
     /// crashed before all were durable.
-    pub(super) fn store(
+    pub(super) fn perform_and_store(
         &mut self,
         effects: Vec<Effect>,
         crash_after: Option<u8>,
@@ -274,7 +273,7 @@ impl Server {
         let mut stored = 0;
         loop {
             self.replica.on_flush(NOW, &mut effects);
-            self.perform(std::mem::take(&mut effects), said)?;
+            self.perform_effects(std::mem::take(&mut effects), said)?;
             if crash_after == Some(stored) {
                 return Ok(true);
             }
@@ -293,7 +292,7 @@ impl Server {
         }
     }
 
-    fn perform(
+    fn perform_effects(
         &mut self,
         effects: Vec<Effect>,
         said: &mut Vec<(NodeId, Message)>,
@@ -314,7 +313,7 @@ impl Server {
                 other => drop(other),
             }
         }
-        self.release(said);
+        self.release_messages(said);
         Ok(())
     }
 }
@@ -333,28 +332,28 @@ impl World {
             remembers: bounds.remembers,
             print: 0,
         };
-        world.seal();
+        world.update_fingerprint();
         world
     }
 
-    pub(super) const fn print(&self) -> u64 {
+    pub(super) const fn fingerprint(&self) -> u64 {
         self.print
     }
 
     /// A hash of the servers, without the messages in transit.
-    pub(super) fn situation(&self) -> u64 {
+    pub(super) fn servers_fingerprint(&self) -> u64 {
         let counts = [self.stood, self.proposed, self.signed, self.crashed];
         let servers = self.servers.iter().map(|server| server.print);
-        print_all(1, counts.into_iter().chain(servers))
+        combine_fingerprints(1, counts.into_iter().chain(servers))
     }
 
-    fn seal(&mut self) {
+    fn update_fingerprint(&mut self) {
         let words = self.words.iter().map(|word| word.print);
-        self.print = print_all(self.situation(), words);
+        self.print = combine_fingerprints(self.servers_fingerprint(), words);
     }
 
     /// All possible next steps.
-    pub(super) fn steps(&self, bounds: &Bounds) -> Vec<Step> {
+    pub(super) fn possible_steps(&self, bounds: &Bounds) -> Vec<Step> {
         let mut steps = Vec::new();
         let crashes = self.crashed < bounds.crashes;
         let mut add = |what: StepEvent| {
@@ -378,13 +377,13 @@ impl World {
             // The other servers behave like one of these two, because the numbers of servers only
             // break ties.
             let may_stand = [0, self.servers.len() - 1].contains(&server.index);
-            if may_stand && self.stood < bounds.ballots && !server.replica.leads() {
+            if may_stand && self.stood < bounds.ballots && !server.replica.is_leader() {
                 add(StepEvent::Stand(server.index));
             }
-            if self.proposed < bounds.commands && server.replica.leads() {
+            if self.proposed < bounds.commands && server.replica.is_leader() {
                 add(StepEvent::Propose(server.index));
             }
-            if self.signed < bounds.signs && server.replica.leads() {
+            if self.signed < bounds.signs && server.replica.is_leader() {
                 add(StepEvent::Sign(server.index));
             }
             add(StepEvent::Nothing(server.index));
@@ -392,15 +391,15 @@ impl World {
         steps
     }
 
-    fn word(&self, print: u64) -> Option<&Rc<SentMessage>> {
+    fn find_message(&self, print: u64) -> Option<&Rc<SentMessage>> {
         let place = self.words.binary_search_by_key(&print, |word| word.print);
         place.ok().map(|place| &self.words[place])
     }
 
-    fn place(&self, what: StepEvent) -> usize {
+    fn server_of(&self, what: StepEvent) -> usize {
         match what {
             StepEvent::Begin => 0,
-            StepEvent::Hear(print) => self.word(print).map_or(0, |word| word.to),
+            StepEvent::Hear(print) => self.find_message(print).map_or(0, |word| word.to),
             StepEvent::Stand(index)
             | StepEvent::Propose(index)
             | StepEvent::Sign(index)
@@ -409,16 +408,16 @@ impl World {
     }
 
     /// The state after a step, or the property that the step violated.
-    pub(super) fn after(&self, step: Step) -> Result<Self, String> {
+    pub(super) fn after_step(&self, step: Step) -> Result<Self, String> {
         let mut next = self.clone();
-        let index = self.place(step.what);
+        let index = self.server_of(step.what);
         let mut server = Server::clone(&self.servers[index]);
         let mut effects = Vec::new();
         match step.what {
             StepEvent::Begin | StepEvent::Nothing(_) | StepEvent::Sign(_) => {}
             StepEvent::Hear(print) => {
-                if let Some(word) = self.word(print) {
-                    server.hear(word, &mut effects);
+                if let Some(word) = self.find_message(print) {
+                    server.receive(word, &mut effects);
                 }
             }
             StepEvent::Stand(_) => {
@@ -440,30 +439,34 @@ impl World {
         }
         if let StepEvent::Sign(_) = step.what {
             next.signed += 1;
-            let (shared, applied) = (shrinking(self.servers.len()), server.replica.decided());
+            let (shared, applied) = (
+                config_removing_last(self.servers.len()),
+                server.replica.decided(),
+            );
             server.replica.change_voters(&shared, applied, &mut effects);
         }
         let mut said = Vec::new();
-        let crashed = server.store(effects, step.crash_after, &mut said)?;
+        let crashed = server.perform_and_store(effects, step.crash_after, &mut said)?;
         // Messages from before the crash belong to the start that crashed.
         let boot = server.boot;
         if crashed {
             next.crashed += 1;
             server.restart(self.servers.len());
         }
-        server.seal();
+        server.update_fingerprint();
         next.servers[index] = Rc::new(server);
-        next.say((index, boot), said);
-        next.seal();
+        next.add_messages((index, boot), said);
+        next.update_fingerprint();
         Ok(next)
     }
 
     /// Describes a step.
-    pub(super) fn words(&self, step: Step) -> String {
+    pub(super) fn describe_step(&self, step: Step) -> String {
         let words = match step.what {
             StepEvent::Begin => "begin".to_owned(),
-            StepEvent::Hear(print) => self.word(print).map_or_else(String::new, |word| {
-                let said = crate::run::transcript::said(&word.message).unwrap_or_default();
+            StepEvent::Hear(print) => self.find_message(print).map_or_else(String::new, |word| {
+                let said =
+                    crate::run::transcript::describe_message(&word.message).unwrap_or_default();
                 format!("{} hears from {}: {said}", word.to + 1, word.from + 1)
             }),
             StepEvent::Stand(index) => format!("{} stands", index + 1),

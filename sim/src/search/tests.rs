@@ -82,7 +82,7 @@ fn a_schedule_is_told_in_its_order() {
         what: StepEvent::Nothing(0),
         crash_after: Some(0),
     };
-    let words = told(&bounds, &[stands, dies]);
+    let words = describe_schedule(&bounds, &[stands, dies]);
     let expected = [
         "2 stands",
         "1 does nothing; crashes after 0 of what it stores",

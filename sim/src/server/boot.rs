@@ -52,7 +52,7 @@ impl Server {
     }
 
     /// Starts the server. Returns when the first write is done.
-    pub fn open(
+    pub fn begin_boot(
         &mut self,
         now: Nanos,
         marks: &mut Marks,
@@ -66,10 +66,10 @@ impl Server {
         self.disk.snapshots.end_sync(&names);
         let copies = superblock_copies(self.disk.read(SUPERBLOCK));
         match superblock::open(copies, self.since_1970(now)) {
-            Ok(pending) => Some(self.write_copy(now, pending, 0, marks)),
+            Ok(pending) => Some(self.write_superblock_copy(now, pending, 0, marks)),
             Err(error) => {
                 let why = format!("{error}");
-                self.cannot_open("a crash leaves a superblock", why, marks, errors);
+                self.on_boot_failed("a crash leaves a superblock", why, marks, errors);
                 None
             }
         }
@@ -83,7 +83,7 @@ impl Server {
     }
 
     /// The server refuses to serve from its disk. That is right only if the disk was damaged.
-    fn cannot_open(
+    fn on_boot_failed(
         &self,
         law: &'static str,
         why: String,
@@ -105,17 +105,17 @@ impl Server {
         }
         let sync = self.disk.begin_sync(SUPERBLOCK, 0, usize::MAX);
         self.disk.end_sync(&sync);
-        let durable = pending.done();
+        let durable = pending.confirm_durable();
         let first = durable.superblock().first_segment;
-        let bytes = self.sizes().of(first);
+        let bytes = self.wal_sizes().segment_bytes(first);
         self.disk.create(first.get(), bytes as usize);
     }
 
-    pub(super) fn sizes(&self) -> SegmentSizes {
+    pub(super) fn wal_sizes(&self) -> SegmentSizes {
         SegmentSizes::new(self.knobs.segment_bytes, self.knobs.segment_bytes)
     }
 
-    fn write_copy(
+    fn write_superblock_copy(
         &mut self,
         now: Nanos,
         pending: PendingSuperblock,
@@ -143,7 +143,7 @@ impl Server {
 
     /// A write of the start is done. Returns when the next one will be; none if the server runs
     /// now, or can't start.
-    pub fn opening_done(
+    pub fn on_boot_write_done(
         &mut self,
         now: Nanos,
         checkers: &mut Checkers,
@@ -161,9 +161,9 @@ impl Server {
             } => {
                 self.disk.end_sync(&sync);
                 if written + 1 < pending.writes().len() {
-                    return Some(self.write_copy(now, pending, written + 1, marks));
+                    return Some(self.write_superblock_copy(now, pending, written + 1, marks));
                 }
-                self.recover(now, pending.done(), checkers, marks)
+                self.recover(now, pending.confirm_durable(), checkers, marks)
             }
             BootStep::Tail {
                 durable,
@@ -174,10 +174,10 @@ impl Server {
                 for sync in &syncs {
                     self.disk.end_sync(sync);
                 }
-                let (recovered, writer) = tail.done();
+                let (recovered, writer) = tail.confirm_durable();
                 marks.sometimes(!recovered.accepted.is_empty(), Mark::Recovered);
                 marks.sometimes(kept.1.is_some(), Mark::Restored);
-                self.judge_recovered(&recovered, checkers);
+                self.check_recovered(&recovered, checkers);
                 if let Some(restored) = &kept.1 {
                     checkers.on_installed(self.index, restored.id, &restored.machine);
                     // The name may have become durable in the moment of the crash.
@@ -185,8 +185,8 @@ impl Server {
                 }
                 let first = durable.superblock().first_segment;
                 let storage = Storage::new(durable, writer);
-                self.serve(now, recovered, storage, *kept);
-                self.truncated(first); // what a crash brought back
+                self.start_process(now, recovered, storage, *kept);
+                self.on_truncated(first); // what a crash brought back
                 None
             }
         }
@@ -199,11 +199,11 @@ impl Server {
         checkers: &mut Checkers,
         marks: &mut Marks,
     ) -> Option<Nanos> {
-        let kept = match self.read_snapshots(self.form(durable.superblock())) {
+        let kept = match self.read_snapshots(self.state_scope(durable.superblock())) {
             Ok(kept) => kept,
             Err(damage) => {
                 let law = "a crash leaves whole snapshots";
-                self.cannot_open(law, damage, marks, &mut checkers.errors);
+                self.on_boot_failed(law, damage, marks, &mut checkers.errors);
                 return None;
             }
         };
@@ -212,7 +212,7 @@ impl Server {
             Ok(tail) => tail,
             Err(damage) => {
                 let law = "a crash leaves a log";
-                self.cannot_open(law, damage, marks, &mut checkers.errors);
+                self.on_boot_failed(law, damage, marks, &mut checkers.errors);
                 return None;
             }
         };
@@ -240,23 +240,23 @@ impl Server {
     }
 
     /// What the server stores in its role, by the epoch in its superblock.
-    fn form(&self, superblock: &Superblock) -> StateScope {
+    fn state_scope(&self, superblock: &Superblock) -> StateScope {
         let membership = superblock.membership.clone();
         let membership = membership.unwrap_or_else(|| self.genesis().membership());
-        StateScope::of(&membership, node_id(self.index))
+        StateScope::for_node(&membership, node_id(self.index))
     }
 
     fn read_log(&self, superblock: &Superblock, whole: Slot) -> Result<LogTail, String> {
-        let floor = SnapshotFloor::of(superblock, whole, whole);
+        let floor = SnapshotFloor::from_snapshots(superblock, whole, whole);
         let floor = floor.map_err(|missing| format!("server {}: {missing}", self.index + 1))?;
-        let mut recovery = Recovery::new(superblock, self.sizes(), floor);
+        let mut recovery = Recovery::new(superblock, self.wal_sizes(), floor);
         loop {
             let number: SegmentNo = recovery.next_segment();
             let bytes = self.disk.read(number.get());
             if bytes.is_empty() {
                 break;
             }
-            let read = recovery.segment(number, bytes);
+            let read = recovery.read_segment(number, bytes);
             read.map_err(|damage| format!("server {}: {damage}", self.index + 1))?;
         }
         let tail = recovery.finish();
@@ -266,7 +266,7 @@ impl Server {
     /// Recovered entries count as votes if the disk image has them, whether or not their sync ended
     /// before the crash. If only the process died, they may be only in the cache, and are synced
     /// first.
-    fn judge_recovered(
+    fn check_recovered(
         &self,
         recovered: &tenure_core::replica::record::RecoveredState,
         checkers: &mut Checkers,
@@ -288,20 +288,20 @@ impl Server {
         let promises = &mut promises[self.index];
         promises.on_recovered(self.index, recovered, votes, errors);
         for held in recovered.accepted.iter().filter(|_| is_stored) {
-            promises.on_image(held.slot, held.ballot, &held.entry);
+            promises.on_record_durable(held.slot, held.ballot, &held.entry);
         }
     }
 
     /// Whether the server reads its disk.
-    pub fn is_opening(&self) -> bool {
+    pub fn is_booting(&self) -> bool {
         matches!(self.life, ServerState::Opening(_))
     }
 
     /// The promise in the durable superblock.
-    pub(super) fn promise_on_image(&self) -> Option<(Boot, tenure_core::base::ids::Ballot)> {
-        let copies = superblock_copies(self.disk.image(SUPERBLOCK));
+    pub(super) fn durable_promise(&self) -> Option<(Boot, tenure_core::base::ids::Ballot)> {
+        let copies = superblock_copies(self.disk.durable_content(SUPERBLOCK));
         let pending = superblock::open(copies, Duration::ZERO).ok()?;
-        let durable = pending.done();
+        let durable = pending.confirm_durable();
         let superblock = durable.superblock();
         Some((superblock.boot, superblock.promised))
     }
@@ -319,17 +319,17 @@ fn superblock_copies(bytes: &[u8]) -> [&[u8]; superblock::COPIES] {
 /// A finished write belongs to a server that starts, or to one that runs.
 impl Server {
     /// An operation on the disk is done. Returns the next one that it began.
-    pub fn disk_done(
+    pub fn on_disk_done(
         &mut self,
         now: Nanos,
         done: DiskDone,
         checkers: &mut Checkers,
         marks: &mut Marks,
     ) -> Option<ScheduledDiskOp> {
-        if self.is_opening() {
-            let next = self.opening_done(now, checkers, marks);
+        if self.is_booting() {
+            let next = self.on_boot_write_done(now, checkers, marks);
             return next.map(|at| (at, DiskDone::Copy));
         }
-        self.stored(now, done, checkers, marks)
+        self.on_storage_done(now, done, checkers, marks)
     }
 }

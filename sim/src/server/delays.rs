@@ -35,11 +35,11 @@ impl Server {
             let until = now + takes.min(SYNC_BLOCKS_MAX).as_nanos() as Nanos;
             process.busy_until = process.busy_until.max(until);
         }
-        process.syncs.note(takes);
+        process.syncs.record_sync(takes);
     }
 
     /// Until when a fault of the disk holds up a read that begins now.
-    fn reads_wait_until(&self, now: Nanos) -> Nanos {
+    fn reads_blocked_until(&self, now: Nanos) -> Nanos {
         let slow_until = match self.knobs.disk_blocks {
             true => self.slow_disk_until.min(now + SLOW_DISK_MAX),
             false => 0,
@@ -54,7 +54,7 @@ impl Server {
         first: Slot,
         entries: Vec<Entry>,
     ) -> Option<ScheduledDiskOp> {
-        let at = (now + self.knobs.sync_min).max(self.reads_wait_until(now));
+        let at = (now + self.knobs.sync_min).max(self.reads_blocked_until(now));
         let loading = &mut self.process()?.loading;
         let open = loading.replace(Input::Loaded { first, entries });
         assert!(open.is_none(), "the log is read one piece at a time");
@@ -67,7 +67,7 @@ impl Server {
         now: Nanos,
         loaded: Input,
     ) -> Result<ScheduledDiskOp, Box<Input>> {
-        let at = self.reads_wait_until(now);
+        let at = self.reads_blocked_until(now);
         let Some(process) = self.process().filter(|_| at > now) else {
             return Err(Box::new(loaded));
         };

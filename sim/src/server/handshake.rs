@@ -52,10 +52,10 @@ impl KnownDirectories {
     }
 
     /// The handshake state of a new process, from the file.
-    pub fn open(&self, config: &Config, boot: Boot) -> AdmittedPeers {
+    pub fn new_handshake_state(&self, config: &Config, boot: Boot) -> AdmittedPeers {
         let mut handshake = PeerHandshake::new(config.clone(), self.incarnation, boot);
         for (node, incarnation) in &self.known {
-            handshake.remember(*node, *incarnation, Boot::new(0));
+            handshake.restore_incarnation(*node, *incarnation, Boot::new(0));
         }
         AdmittedPeers {
             handshake,
@@ -79,37 +79,37 @@ pub struct AdmittedPeers {
 
 impl AdmittedPeers {
     /// Whether this start of `peer` and this process have admitted each other.
-    pub fn have(&self, peer: usize, start: u64) -> bool {
+    pub fn is_admitted(&self, peer: usize, start: u64) -> bool {
         self.met.get(&peer) == Some(&start)
     }
 
     /// This start of `peer` and this process have admitted each other.
-    pub fn meet(&mut self, peer: usize, start: u64) {
+    pub fn record_admitted(&mut self, peer: usize, start: u64) {
         self.met.insert(peer, start);
         self.unwelcome_at.remove(&node_id(peer));
     }
 
     /// The configuration changed. Connections to servers that are no longer members are closed.
-    pub fn update(&mut self, config: Config) {
+    pub fn set_config(&mut self, config: Config) {
         self.met
             .retain(|peer, _| config.may_be_peer(node_id(*peer)));
-        self.handshake.update(config.clone());
+        self.handshake.set_config(config.clone());
         self.config = config;
     }
 
     /// Whether refusals by the servers in `would_refuse` would show the process that it can never
     /// serve.
-    pub fn would_be_hopeless(&self, would_refuse: impl Fn(NodeId) -> bool) -> bool {
+    pub fn would_be_locked_out(&self, would_refuse: impl Fn(NodeId) -> bool) -> bool {
         let seats = self.config.membership().seats();
         let refusing = seats.iter().filter(|seat| would_refuse(seat.node)).count();
         seats.len() - refusing < self.config.quorum()
     }
 
     /// `peer` refuses this process for good. Returns whether so many do that it can never serve.
-    pub fn is_hopeless(&mut self, peer: NodeId) -> bool {
+    pub fn record_final_refusal(&mut self, peer: NodeId) -> bool {
         self.unwelcome_at.insert(peer);
         let refusing = self.unwelcome_at.iter();
-        let refusing = refusing.filter(|node| self.config.votes(**node)).count();
+        let refusing = refusing.filter(|node| self.config.is_voter(**node)).count();
         let votes = self.config.membership().seats().len();
         votes - refusing < self.config.quorum()
     }
@@ -128,7 +128,7 @@ impl Server {
     }
 
     /// Removes the data directory of a server that is down.
-    pub fn wipe(&mut self, how: DataLoss) {
+    pub fn wipe_data(&mut self, how: DataLoss) {
         self.disk = Disk::default();
         self.door = KnownDirectories {
             incarnation: Incarnation::new(self.door.incarnation.get() + 1_000),
@@ -139,12 +139,12 @@ impl Server {
     }
 
     /// Whether the server was neither removed, nor cut off for good, nor lost its data directory.
-    pub const fn is_whole(&self) -> bool {
-        !self.is_lost() && !self.is_gone && !self.is_outside
+    pub const fn is_intact(&self) -> bool {
+        !self.has_lost_data() && !self.is_gone && !self.is_outside
     }
 
     /// Whether it lost all or a part of its data directory.
-    pub const fn is_lost(&self) -> bool {
+    pub const fn has_lost_data(&self) -> bool {
         self.door.lost.is_some()
     }
 }

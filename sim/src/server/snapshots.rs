@@ -75,7 +75,7 @@ pub struct Snapshots {
 const STORM: Nanos = 100 * MS;
 
 /// Whether something happens again within that time. Stores `now` as its last time.
-pub(super) const fn storms(last: &mut Nanos, now: Nanos) -> bool {
+pub(super) const fn recurs_too_soon(last: &mut Nanos, now: Nanos) -> bool {
     let is_soon = *last > 0 && now < *last + STORM;
     *last = now;
     is_soon
@@ -83,24 +83,24 @@ pub(super) const fn storms(last: &mut Nanos, now: Nanos) -> bool {
 
 impl Snapshots {
     /// The node is told whether there is enough space.
-    pub(super) const fn on_room(&mut self, is_enough: bool) {
+    pub(super) const fn on_space_changed(&mut self, is_enough: bool) {
         self.is_low = !is_enough;
         self.was_pruned |= self.is_low;
     }
 
     /// Whether the file that is being written comes from a peer.
-    pub fn is_received(&self) -> bool {
+    pub fn is_from_peer(&self) -> bool {
         let building = self.building.as_ref();
         building.is_some_and(|building| building.restore.is_some())
     }
 
     /// Whether a peer's snapshot would have to wait, because only one is written at a time.
     pub fn is_busy(&self) -> bool {
-        self.finishing.is_some() || self.building.is_some() && !self.is_received()
+        self.finishing.is_some() || self.building.is_some() && !self.is_from_peer()
     }
 
     /// Whether a snapshot has a name that is not durable yet.
-    pub const fn is_naming(&self) -> bool {
+    pub const fn has_unsynced_name(&self) -> bool {
         matches!(
             self.finishing,
             Some(SyncingSnapshot {
@@ -115,12 +115,12 @@ impl Snapshots {
 pub(super) type StoredSnapshots = (Snapshots, Option<RestoredSnapshot>);
 
 /// Reads a snapshot file, which must be complete and undamaged.
-fn read_whole(id: SnapshotId, bytes: &[u8]) -> Result<(ChunkIndex, Vec<Bytes>), String> {
+fn read_snapshot_file(id: SnapshotId, bytes: &[u8]) -> Result<(ChunkIndex, Vec<Bytes>), String> {
     let mut reader = SnapshotReader::new(CLUSTER, id, bytes.len() as u64);
     let (mut at, mut chunks) = (0, Vec::new());
     while !reader.is_done() {
-        let wanted = reader.wants().map_err(|damage| damage.to_string())?;
-        let taken = reader.take(&bytes[at..at + wanted]);
+        let wanted = reader.bytes_needed().map_err(|damage| damage.to_string())?;
+        let taken = reader.feed(&bytes[at..at + wanted]);
         if let Some(chunk) = taken.map_err(|damage| damage.to_string())? {
             chunks.push(Bytes::copy_from_slice(chunk));
         }
@@ -136,7 +136,7 @@ impl Server {
         let mut snapshots = Snapshots::default();
         let (mut newest, mut older) = (None, None);
         for (id, file) in self.disk.snapshots.names() {
-            let found = read_whole(*id, self.disk.read(*file));
+            let found = read_snapshot_file(*id, self.disk.read(*file));
             let (contents, chunks) =
                 found.map_err(|damage| format!("server {}: {damage}", self.index + 1))?;
             snapshots.kept.insert(*id, (*file, contents));
@@ -147,8 +147,10 @@ impl Server {
         };
         let limits = self.knobs.limits();
         let restore = SnapshotRestorer::new(id, limits.machine, Seed::new(self.seed));
-        let mut restore = restore.in_form(form);
-        let fed = chunks.iter().try_for_each(|chunk| restore.chunk(chunk));
+        let mut restore = restore.with_scope(form);
+        let fed = chunks
+            .iter()
+            .try_for_each(|chunk| restore.read_chunk(chunk));
         let machine = fed.and_then(|()| restore.finish());
         let machine = machine.map_err(|error| format!("server {}: {error}", self.index + 1))?;
         let chunks = chunks.len() as u32;
@@ -172,15 +174,18 @@ impl Server {
         received: Option<SnapshotRestorePlan>,
         marks: &mut Marks,
     ) -> Option<ScheduledDiskOp> {
-        let sizes = self.sizes();
-        let is_dropped = self.rand.at(now).chance(self.knobs.chunk_drop_ppm);
+        let sizes = self.wal_sizes();
+        let is_dropped = self
+            .rand
+            .seek_to_time(now)
+            .chance(self.knobs.chunk_drop_ppm);
         marks.sometimes(is_dropped, Mark::ChunkDropped);
         let disk = &mut self.disk;
         let process = super::process_of(&mut self.life)?;
         let stored = (now + self.knobs.sync_min, DiskDone::Chunk { slot, index });
         let snapshots = &mut process.snapshots;
         if index == 0 {
-            snapshots.abandon(disk);
+            snapshots.remove_unfinished(disk);
             let (encoder, header) = SnapshotEncoder::begin(CLUSTER, slot);
             let file = disk.create_unnamed();
             disk.append(file, &header);
@@ -198,16 +203,16 @@ impl Server {
         if is_dropped || next != (slot, index) {
             return Some(stored); // the end will show that a chunk is missing
         }
-        if !disk.has_room(process.storage.reserved(sizes) + bytes.len() as u64 + HEAD_BYTES) {
-            snapshots.abandon(disk);
+        if !disk.has_space(process.storage.reserved(sizes) + bytes.len() as u64 + HEAD_BYTES) {
+            snapshots.remove_unfinished(disk);
             snapshots.drop_old(disk, 1, &[]);
             snapshots.was_pruned = true;
             return Some(stored);
         }
         if let Some(restore) = &mut building.restore {
-            drop(restore.chunk(bytes)); // the end reports errors
+            drop(restore.read_chunk(bytes)); // the end reports errors
         }
-        let head = building.encoder.chunk(bytes);
+        let head = building.encoder.add_chunk(bytes);
         disk.append(building.file, &head);
         disk.append(building.file, bytes);
         Some(stored)
@@ -216,7 +221,7 @@ impl Server {
     /// Gives up the snapshot that is being written.
     pub fn drop_snapshot(&mut self) {
         if let Some(process) = super::process_of(&mut self.life) {
-            process.snapshots.abandon(&mut self.disk);
+            process.snapshots.remove_unfinished(&mut self.disk);
         }
     }
 
@@ -240,7 +245,7 @@ impl Server {
         }) = building
         else {
             marks.hit(Mark::SnapshotGivenUp);
-            snapshots.abandon(disk);
+            snapshots.remove_unfinished(disk);
             snapshots.is_late = true;
             process.inbox.push_back(Input::SnapshotFailed { id });
             return None;
@@ -267,11 +272,11 @@ impl Server {
             keep,
             machine,
         });
-        Some(self.sync_ends(now, DiskDone::Snapshot, marks))
+        Some(self.schedule_sync_end(now, DiskDone::Snapshot, marks))
     }
 
     /// A sync of a snapshot is done: that of the content, which is named next, or that of the name.
-    pub(super) fn snapshot_done(
+    pub(super) fn on_snapshot_synced(
         &mut self,
         now: Nanos,
         checkers: &mut Checkers,
@@ -285,10 +290,10 @@ impl Server {
         match &finishing.step {
             SnapshotStep::Content(sync) => {
                 disk.end_sync(sync);
-                disk.snapshots.name(id, finishing.file);
+                disk.snapshots.link(id, finishing.file);
                 finishing.step = SnapshotStep::Name(disk.snapshots.begin_sync());
                 process.snapshots.finishing = Some(finishing);
-                return Some(self.sync_ends(now, DiskDone::Snapshot, marks));
+                return Some(self.schedule_sync_end(now, DiskDone::Snapshot, marks));
             }
             SnapshotStep::Name(sync) => disk.snapshots.end_sync(sync),
         }
@@ -309,10 +314,10 @@ impl Server {
         process.snapshots.is_late = false;
         process.snapshots.was_pruned = process.snapshots.is_low;
         marks.sometimes(
-            storms(&mut process.snapshots.made_at, now),
+            recurs_too_soon(&mut process.snapshots.made_at, now),
             Mark::SnapshotStorm,
         );
-        let is_witness = process.node.view().machine.form() == StateScope::Witness;
+        let is_witness = process.node.view().machine.scope() == StateScope::Witness;
         marks.sometimes(is_witness, Mark::OpaqueTaken);
         process.snapshots.drop_old(disk, KEPT, &keep);
         let kept = process.snapshots.kept.len();
@@ -325,8 +330,11 @@ impl Server {
             None => Input::SnapshotDurable { id },
         });
         // The checkers look at the disk image, and do not trust the sync.
-        let image = disk.snapshots.image(id).map(|file| disk.image(file));
-        if image.is_some_and(|bytes| read_whole(id, bytes).is_ok()) {
+        let image = disk
+            .snapshots
+            .durable_file(id)
+            .map(|file| disk.durable_content(file));
+        if image.is_some_and(|bytes| read_snapshot_file(id, bytes).is_ok()) {
             checkers.promises[index].on_snapshot(id.slot);
         }
         None
@@ -335,10 +343,10 @@ impl Server {
     /// Reads a chunk of a kept snapshot.
     pub fn load_chunk(&self, id: SnapshotId, index: u32) -> Option<Bytes> {
         let (file, contents) = self.process_ref()?.snapshots.kept.get(&id)?;
-        let place = contents.place(index)?;
+        let place = contents.chunk_range(index)?;
         let from = place.offset as usize;
         let bytes = &self.disk.read(*file)[from..from + place.bytes];
-        let payload = contents.payload(index, bytes);
+        let payload = contents.checked_payload(index, bytes);
         let payload = payload.unwrap_or_else(|damage| panic!("it was whole: {damage}"));
         Some(Bytes::copy_from_slice(payload))
     }
@@ -346,7 +354,7 @@ impl Server {
 
 impl Snapshots {
     /// Whether this file is a snapshot, or is becoming one.
-    pub(super) fn has_use_of(&self, file: u64) -> bool {
+    pub(super) fn is_file_in_use(&self, file: u64) -> bool {
         let building = self.building.as_ref().map(|building| building.file);
         let finishing = self.finishing.as_ref().map(|finishing| finishing.file);
         let is_kept = self.kept.values().any(|(kept, _)| *kept == file);
@@ -354,7 +362,7 @@ impl Snapshots {
     }
 
     /// Removes the file that is being written.
-    fn abandon(&mut self, disk: &mut Disk) {
+    fn remove_unfinished(&mut self, disk: &mut Disk) {
         if let Some(building) = self.building.take() {
             disk.remove(building.file);
         }
@@ -367,7 +375,7 @@ impl Snapshots {
         let old: Vec<SnapshotId> = old.filter(|id| !also.contains(id)).copied().collect();
         for id in old {
             if let Some((file, _)) = self.kept.remove(&id) {
-                disk.snapshots.unname(id);
+                disk.snapshots.unlink(id);
                 disk.remove(file);
             }
         }

@@ -1,6 +1,6 @@
 //! What the disk adapter does with the log and the superblock, on a simulated disk.
 
-use super::snapshots::storms;
+use super::snapshots::recurs_too_soon;
 use super::{Process, Server};
 use crate::Nanos;
 use crate::checkers::Checkers;
@@ -122,7 +122,7 @@ impl Storage {
     }
 
     /// The numbers of the last appended and the last durable record of this start.
-    pub const fn numbers(&self) -> (RecordNo, RecordNo) {
+    pub const fn record_numbers(&self) -> (RecordNo, RecordNo) {
         (self.tail, self.durable)
     }
 
@@ -132,7 +132,7 @@ impl Storage {
     }
 
     /// Whether the superblock is being written.
-    pub const fn is_promising(&self) -> bool {
+    pub const fn is_writing_superblock(&self) -> bool {
         self.writing.is_some()
     }
 
@@ -192,19 +192,19 @@ impl Storage {
 
     /// The bytes of the segments that are made ahead. Nothing else can use this space.
     pub(super) fn reserved(&self, sizes: SegmentSizes) -> u64 {
-        let bytes = sizes.of(self.writer.segment());
+        let bytes = sizes.segment_bytes(self.writer.segment());
         self.ahead * bytes
     }
 
     /// Makes segments ahead as far as there is space.
-    fn top_up(&mut self, disk: &Disk, sizes: SegmentSizes) {
-        let bytes = sizes.of(self.writer.segment());
-        while self.ahead < AHEAD && disk.has_room((self.ahead + 1) * bytes) {
+    fn top_up_spares(&mut self, disk: &Disk, sizes: SegmentSizes) {
+        let bytes = sizes.segment_bytes(self.writer.segment());
+        while self.ahead < AHEAD && disk.has_space((self.ahead + 1) * bytes) {
             self.ahead += 1;
         }
     }
 
-    const fn room(&self) -> DiskSpace {
+    const fn disk_space(&self) -> DiskSpace {
         if self.waits_for_room {
             DiskSpace::Full
         } else if self.ahead < AHEAD - 1 {
@@ -216,11 +216,11 @@ impl Storage {
 
     /// Reads decided entries from the log, through the disk's cache.
     pub fn load(&self, disk: &Disk, from: Slot, upto: Slot) -> Vec<Entry> {
-        let mut plan = self.writer.index().plan(from, upto);
+        let mut plan = self.writer.index().plan_read(from, upto);
         while let Some(piece) = plan.next_piece() {
             let bytes = disk.read(piece.segment.get());
             let (start, len) = (piece.offset as usize, piece.len as usize);
-            let taken = plan.take(&piece, &bytes[start..start + len]);
+            let taken = plan.collect_entries(&piece, &bytes[start..start + len]);
             taken.unwrap_or_else(|damage| panic!("the log can be read again: {damage}"));
         }
         plan.finish()
@@ -231,18 +231,18 @@ impl Server {
     /// Begins to sync the appended records, unless a sync is in progress.
     pub fn begin_sync(&mut self, now: Nanos, marks: &mut Marks) -> Option<ScheduledDiskOp> {
         let local = self.clock.read(now);
-        let sizes = self.sizes();
+        let sizes = self.wal_sizes();
         let disk = &mut self.disk;
         let process = super::process_of(&mut self.life)?;
-        process.storage.top_up(disk, sizes);
+        process.storage.top_up_spares(disk, sizes);
         if process.storage.flying.is_some() {
             return None;
         }
         let next = process.storage.next_group(local);
-        process.look_at_the_room(marks);
+        process.report_disk_space(marks);
         let (group, records, empty) = next?;
         let (segment, offset) = (group.segment.get(), group.offset as usize);
-        let segment_bytes = sizes.of(group.segment);
+        let segment_bytes = sizes.segment_bytes(group.segment);
         if disk.create(segment, segment_bytes as usize) {
             process.storage.ahead -= 1;
         }
@@ -256,13 +256,13 @@ impl Server {
                 empty,
             });
         }
-        let (ends, done) = self.sync_ends(now, DiskDone::Group, marks);
+        let (ends, done) = self.schedule_sync_end(now, DiskDone::Group, marks);
         self.wait_for_sync(now, ends, marks);
         Some((ends, done))
     }
 
     /// Draws when a sync that begins now will end.
-    pub(super) fn sync_ends(
+    pub(super) fn schedule_sync_end(
         &mut self,
         now: Nanos,
         done: DiskDone,
@@ -310,10 +310,10 @@ impl Server {
                 SuperblockChange::Promise(ballot),
             )
         } else if let Some((upto, snapshot)) = storage.truncate_next.take() {
-            let needed = storage.writer.first_needed(upto);
+            let needed = storage.writer.first_needed_segment(upto);
             if needed <= first {
                 storage.superblock = Some(durable);
-                self.truncated(first);
+                self.on_truncated(first);
                 return None;
             }
             let pending = durable.truncate(needed, snapshot.slot);
@@ -334,7 +334,7 @@ impl Server {
         marks: &mut Marks,
     ) -> ScheduledDiskOp {
         let write = pending.writes()[written].clone();
-        let is_slow = matches!(change, SuperblockChange::Promise(_)) && self.slowness() > 0;
+        let is_slow = matches!(change, SuperblockChange::Promise(_)) && self.extra_sync_time() > 0;
         marks.sometimes(is_slow, Mark::SlowPromise);
         self.disk
             .write(SUPERBLOCK, write.offset as usize, &write.bytes);
@@ -349,15 +349,15 @@ impl Server {
                 sync,
             });
         }
-        self.sync_ends(now, DiskDone::Copy, marks)
+        self.schedule_sync_end(now, DiskDone::Copy, marks)
     }
 
     /// The superblock says that the log begins with `first`. Removes all earlier segments.
-    pub(super) fn truncated(&mut self, first: SegmentNo) {
+    pub(super) fn on_truncated(&mut self, first: SegmentNo) {
         let gone: Vec<u64> = self
             .disk
             .files()
-            .filter(|file| is_before(*file, first))
+            .filter(|file| is_segment_before(*file, first))
             .collect();
         for file in gone {
             self.disk.remove(file);
@@ -368,14 +368,14 @@ impl Server {
     }
 
     /// Reads decided entries.
-    pub fn load(&mut self, from: Slot, upto: Slot) -> Vec<Entry> {
+    pub fn load_entries(&mut self, from: Slot, upto: Slot) -> Vec<Entry> {
         let disk = &self.disk;
         let process = self.process_ref();
         process.map_or_else(Vec::new, |process| process.storage.load(disk, from, upto))
     }
 
     /// An operation on the disk of a running process is done. Returns the next one that it began.
-    pub(super) fn stored(
+    pub(super) fn on_storage_done(
         &mut self,
         now: Nanos,
         done: DiskDone,
@@ -384,10 +384,10 @@ impl Server {
     ) -> Option<ScheduledDiskOp> {
         match done {
             DiskDone::Group => {
-                self.group_done(checkers);
+                self.on_group_synced(checkers);
                 self.begin_sync(now, marks)
             }
-            DiskDone::Copy => self.copy_done(now, checkers, marks),
+            DiskDone::Copy => self.on_superblock_copy_done(now, checkers, marks),
             DiskDone::Chunk { slot, index } => {
                 let process = self.process()?;
                 process.inbox.push_back(Input::ChunkStored { slot, index });
@@ -403,11 +403,11 @@ impl Server {
                 process.inbox.extend(process.loading_chunk.take());
                 None
             }
-            DiskDone::Snapshot => self.snapshot_done(now, checkers, marks),
+            DiskDone::Snapshot => self.on_snapshot_synced(now, checkers, marks),
         }
     }
 
-    fn group_done(&mut self, checkers: &mut Checkers) {
+    fn on_group_synced(&mut self, checkers: &mut Checkers) {
         let index = self.index;
         let flying = self
             .process()
@@ -420,10 +420,10 @@ impl Server {
         // The checkers look at the disk image, and do not trust the sync.
         if self
             .disk
-            .holds(group.segment.get(), group.offset as usize, &group.bytes)
+            .has_durable_bytes(group.segment.get(), group.offset as usize, &group.bytes)
         {
             for (slot, ballot, entry) in &flying.records {
-                checkers.promises[index].on_image(*slot, *ballot, entry);
+                checkers.promises[index].on_record_durable(*slot, *ballot, entry);
                 if let Some(ballot) = ballot {
                     checkers
                         .votes
@@ -440,7 +440,7 @@ impl Server {
         }
     }
 
-    fn copy_done(
+    fn on_superblock_copy_done(
         &mut self,
         now: Nanos,
         checkers: &mut Checkers,
@@ -460,10 +460,10 @@ impl Server {
         if written + 1 < pending.writes().len() {
             return Some(self.write_superblock(now, change, pending, written + 1, marks));
         }
-        self.process()?.storage.superblock = Some(pending.done());
+        self.process()?.storage.superblock = Some(pending.confirm_durable());
         match change {
             SuperblockChange::Promise(ballot) => {
-                if let Some((_, on_image)) = self.promise_on_image() {
+                if let Some((_, on_image)) = self.durable_promise() {
                     checkers.promises[index].on_promise_durable(
                         index,
                         on_image,
@@ -477,9 +477,9 @@ impl Server {
                 marks.hit(Mark::Truncated);
                 if let Some(process) = self.process() {
                     let last = &mut process.snapshots.truncated_at;
-                    marks.sometimes(storms(last, now), Mark::TruncateStorm);
+                    marks.sometimes(recurs_too_soon(last, now), Mark::TruncateStorm);
                 }
-                self.truncated(first);
+                self.on_truncated(first);
             }
         }
         self.begin_superblock(now, marks)
@@ -488,7 +488,7 @@ impl Server {
 
 impl Server {
     /// Whether the process needs a file: the superblock, a segment of its log, or a snapshot.
-    pub fn has_use_of(&self, file: u64) -> bool {
+    pub fn is_file_in_use(&self, file: u64) -> bool {
         self.process_ref().is_none_or(|process| {
             let storage = &process.storage;
             // While the superblock is being written, the first segment may be the old or the new
@@ -498,7 +498,7 @@ impl Server {
             // A crash may leave segments that were made ahead.
             let last = storage.writer.segment().get() + AHEAD;
             let is_log = first.is_none_or(|first| file >= first.get()) && file <= last;
-            file == SUPERBLOCK || is_log || process.snapshots.has_use_of(file)
+            file == SUPERBLOCK || is_log || process.snapshots.is_file_in_use(file)
         })
     }
 }
@@ -512,8 +512,8 @@ fn payload_of(record: &Record) -> usize {
 
 impl Process {
     /// Tells the node about a change of the free space.
-    fn look_at_the_room(&mut self, marks: &mut Marks) {
-        let (before, space) = (self.storage.space, self.storage.room());
+    fn report_disk_space(&mut self, marks: &mut Marks) {
+        let (before, space) = (self.storage.space, self.storage.disk_space());
         if space == before {
             return;
         }
@@ -526,6 +526,6 @@ impl Process {
 }
 
 /// Whether a file is a segment before `first`.
-pub(super) const fn is_before(file: u64, first: SegmentNo) -> bool {
+pub(super) const fn is_segment_before(file: u64, first: SegmentNo) -> bool {
     file != SUPERBLOCK && file < first.get()
 }

@@ -10,14 +10,14 @@ use tenure_core::protocol::key::Key;
 
 impl Client {
     /// Disconnects at once, or within `patience`. The client may send the request again then.
-    pub(super) fn hang_up_soon(
+    pub(super) fn schedule_disconnect(
         &mut self,
         request: u64,
         patience: Nanos,
         scene: &mut ClientContext<'_>,
     ) {
         if self.rand.chance(300_000) {
-            return self.hang_up(request, scene);
+            return self.disconnect(request, scene);
         }
         let at = scene.now + self.rand.below(patience);
         let why = WakeReason::HangUp { request };
@@ -25,7 +25,7 @@ impl Client {
     }
 
     /// Disconnects, unless the request was answered. No answer to it arrives afterwards.
-    pub(super) fn hang_up(&mut self, request: u64, scene: &mut ClientContext<'_>) {
+    pub(super) fn disconnect(&mut self, request: u64, scene: &mut ClientContext<'_>) {
         let Some(attempt) = self.attempts.remove(&request) else {
             return;
         };
@@ -36,12 +36,12 @@ impl Client {
             op.ticket.is_some()
         });
         scene.marks.sometimes(is_queued, Mark::WaiterHangUp);
-        self.leave(attempt.server, request, scene);
+        self.abandon_attempt(attempt.server, request, scene);
     }
 
     /// The single locks that the client waits for without having disconnected, and the slots since
     /// when.
-    pub fn waits_for(&self) -> impl Iterator<Item = (&Key, Slot)> {
+    pub fn awaited_locks(&self) -> impl Iterator<Item = (&Key, Slot)> {
         let waits = |op: &&Op| op.ticket.is_some() && !op.cancelling && !op.left;
         self.attempts.values().filter_map(move |attempt| {
             let op = self.ops.get(&attempt.op).filter(waits)?;
@@ -56,20 +56,24 @@ impl Client {
         })
     }
 
-    fn leave(&self, server: usize, request: u64, scene: &mut ClientContext<'_>) {
+    fn abandon_attempt(&self, server: usize, request: u64, scene: &mut ClientContext<'_>) {
         let conn = self.conn();
         let tag = Tag { conn, request };
         scene.acts.push(ClientAction::HangUp { server, tag });
     }
 
     /// Ends an operation and its other attempts.
-    pub(super) fn forget(&mut self, id: u64, scene: &mut ClientContext<'_>) -> Option<Op> {
+    pub(super) fn abandon_operation(
+        &mut self,
+        id: u64,
+        scene: &mut ClientContext<'_>,
+    ) -> Option<Op> {
         let others = self.attempts.extract_if(.., |_, attempt| attempt.op == id);
         for (request, attempt) in others.collect::<Vec<_>>() {
-            self.leave(attempt.server, request, scene);
+            self.abandon_attempt(attempt.server, request, scene);
         }
         let op = self.ops.remove(&id)?;
-        op.stop_believing(scene);
+        op.stop_relying(scene);
         if let Named::Session { seq, .. } = op.request.client {
             self.open_seqs.remove(&seq.get());
         }

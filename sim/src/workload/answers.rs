@@ -1,7 +1,7 @@
 //! How a client reacts to answers.
 
 use super::operation::{Op, OpKind};
-use super::{Client, ClientAction, ClientContext, Session, WakeReason, ZONE, belief_ns};
+use super::{Client, ClientAction, ClientContext, Session, WakeReason, ZONE, lease_validity_ns};
 use crate::Nanos;
 use crate::check::Violations;
 use crate::check::call_history::{Call, CallOutcome};
@@ -21,8 +21,8 @@ const ELSEWHERE_AFTER: Nanos = 20 * MS;
 
 impl Client {
     /// An answer arrived. The client reacts, and shows it to the checkers.
-    pub fn told(&mut self, tag: Tag, reply: &Reply, scene: &mut ClientContext<'_>) {
-        self.rand.at(scene.now);
+    pub fn on_reply(&mut self, tag: Tag, reply: &Reply, scene: &mut ClientContext<'_>) {
+        self.rand.seek_to_time(scene.now);
         let Some(attempt) = self.attempts.get(&tag.request).copied() else {
             return;
         };
@@ -46,31 +46,31 @@ impl Client {
                 ..
             } => {
                 self.last_slot = self.last_slot.max(*slot);
-                self.note_order(attempt.op, *slot, scene);
-                self.decided(attempt.op, answer, (*token, *slot), scene);
+                self.check_log_order(attempt.op, *slot, scene);
+                self.on_decided(attempt.op, answer, (*token, *slot), scene);
             }
             Reply::Resumed => {
                 scene.marks.hit(Mark::SessionResumed);
-                self.finish(attempt.op, scene);
+                self.finish_operation(attempt.op, scene);
             }
             Reply::Lock { view, slot, .. } => {
-                self.read(view, (attempt.told, *slot), scene);
+                self.on_lock_read(view, (attempt.told, *slot), scene);
                 let fences = view.holders.iter().map(|holder| holder.fence).collect();
-                if let Some(op) = self.finish(attempt.op, scene) {
-                    self.note_call(&view.key, &op, CallOutcome::Read { fences }, scene);
+                if let Some(op) = self.finish_operation(attempt.op, scene) {
+                    self.record_call(&view.key, &op, CallOutcome::Read { fences }, scene);
                 }
             }
             Reply::Verdict { verdict, slot, .. } => {
-                self.verified(attempt.op, verdict, (attempt.told, *slot), scene);
-                self.finish(attempt.op, scene);
+                self.on_verified(attempt.op, verdict, (attempt.told, *slot), scene);
+                self.finish_operation(attempt.op, scene);
             }
-            Reply::Events { page, .. } => self.heard(attempt.op, page, scene),
-            Reply::Position { place, .. } => self.placed(attempt.op, place.as_ref(), scene),
+            Reply::Events { page, .. } => self.on_event_page(attempt.op, page, scene),
+            Reply::Position { place, .. } => self.on_position(attempt.op, place.as_ref(), scene),
             Reply::DryRun { outcome, slot, .. } => {
-                self.foretold(attempt.op, outcome, (attempt.told, *slot), scene);
+                self.on_dry_run_answered(attempt.op, outcome, (attempt.told, *slot), scene);
             }
             Reply::Locks { page, slot, .. } => {
-                self.listed(attempt.op, page, (attempt.told, *slot), scene);
+                self.on_list_page(attempt.op, page, (attempt.told, *slot), scene);
             }
             Reply::Config { .. }
             | Reply::Sessions { .. }
@@ -82,14 +82,14 @@ impl Client {
             | Reply::Servers { .. }
             | Reply::Snapshot { .. }
             | Reply::Me { .. } => {
-                self.finish(attempt.op, scene);
+                self.finish_operation(attempt.op, scene);
             }
-            Reply::Failed(failure) => self.failed(attempt.op, failure, scene),
+            Reply::Failed(failure) => self.on_failed(attempt.op, failure, scene),
         }
     }
 
     /// An answer to a request that began after another answer comes later in the log.
-    fn note_order(&self, id: u64, slot: Slot, scene: &mut ClientContext<'_>) {
+    fn check_log_order(&self, id: u64, slot: Slot, scene: &mut ClientContext<'_>) {
         if let Some(op) = self.ops.get(&id) {
             scene.checkers.errors.check(
                 slot > op.told,
@@ -100,7 +100,7 @@ impl Client {
     }
 
     /// Reports a call to the linearizability checker, which does not see the log.
-    fn note_call(&self, key: &Key, op: &Op, told: CallOutcome, scene: &mut ClientContext<'_>) {
+    fn record_call(&self, key: &Key, op: &Op, told: CallOutcome, scene: &mut ClientContext<'_>) {
         scene.checkers.calls.on_answer(Call {
             client: self.index,
             key: key.clone(),
@@ -110,12 +110,16 @@ impl Client {
         });
     }
 
-    pub(super) fn finish(&mut self, id: u64, scene: &mut ClientContext<'_>) -> Option<Op> {
+    pub(super) fn finish_operation(
+        &mut self,
+        id: u64,
+        scene: &mut ClientContext<'_>,
+    ) -> Option<Op> {
         self.acked += 1;
-        self.forget(id, scene)
+        self.abandon_operation(id, scene)
     }
 
-    pub(super) fn read(
+    pub(super) fn on_lock_read(
         &mut self,
         view: &LockView,
         slots: (Slot, Slot),
@@ -132,11 +136,11 @@ impl Client {
             .on_read(slots, ZONE, view, &mut checkers.errors);
         checkers
             .history
-            .on_card_read(slots.1, ZONE, view, &mut checkers.errors);
+            .check_metadata_read(slots.1, ZONE, view, &mut checkers.errors);
         if let Some(card) = &view.card {
             self.cards.insert(view.key.clone(), card.version);
         }
-        self.note_waiting(view);
+        self.remember_last_waiter(view);
         for holder in &view.holders {
             if self.seen.len() < 8 && self.held.iter().all(|held| held.fence != holder.fence) {
                 self.seen
@@ -147,7 +151,7 @@ impl Client {
 
     /// A client asked whether a grant holds. The answer must agree with the log, and show no grant
     /// to a client with a forged proof.
-    fn verified(
+    fn on_verified(
         &mut self,
         id: u64,
         verdict: &Verdict,
@@ -175,7 +179,7 @@ impl Client {
         let held = |held: &super::HeldGrant| {
             held.fence == verdict.fence && held.until > local && !held.releasing
         };
-        let is_taken = checkers.beliefs.is_taken(ZONE, verdict.fence);
+        let is_taken = checkers.beliefs.is_forced(ZONE, verdict.fence);
         errors.check(
             *until <= local || !self.held.iter().any(held) || is_taken,
             "nothing ends while its holder relies on it",
@@ -183,7 +187,7 @@ impl Client {
         );
     }
 
-    fn decided(
+    fn on_decided(
         &mut self,
         id: u64,
         answer: &Answer,
@@ -199,12 +203,12 @@ impl Client {
         if matches!(answer, Answer::Queued { .. } | Answer::Offered { .. }) {
             return;
         }
-        let Some(op) = self.finish(id, scene) else {
+        let Some(op) = self.finish_operation(id, scene) else {
             return;
         };
-        self.note_answer(&op, answer, scene);
+        self.record_answer(&op, answer, scene);
         if let OpKind::Convert(change) = &op.doing {
-            self.converted(change, (answer, token), op.first_sent, scene);
+            self.on_converted(change, (answer, token), op.first_sent, scene);
         }
         let errors = &mut scene.checkers.errors;
         errors.check(
@@ -217,8 +221,8 @@ impl Client {
                 scene.marks.hit(Mark::Granted);
                 match token {
                     Some(_) if matches!(op.doing, OpKind::Convert(_)) => {}
-                    Some(token) => self.taken(grant, token, op.first_sent, scene),
-                    None => errors.broken("a grant has its token", grant.fence.to_string()),
+                    Some(token) => self.on_granted(grant, token, op.first_sent, scene),
+                    None => errors.record("a grant has its token", grant.fence.to_string()),
                 }
             }
             Answer::Renewed {
@@ -226,7 +230,7 @@ impl Client {
                 ttl_ms,
                 renewal,
                 ..
-            } => self.renewed((*fence, *ttl_ms, *renewal), (op.first_sent, slot), scene),
+            } => self.on_renewed((*fence, *ttl_ms, *renewal), (op.first_sent, slot), scene),
             Answer::Released { entered: 1.., .. } => {}
             Answer::Released { fence, already, .. } => {
                 let mark = [Mark::Released, Mark::ReleasedAlready][usize::from(*already)];
@@ -239,7 +243,7 @@ impl Client {
             }
             Answer::Cancelled { .. } => scene.marks.hit(Mark::Cancelled),
             Answer::SessionOpened { session, ttl_ms } => {
-                self.session_opened(*session, *ttl_ms, token, op.first_sent, scene);
+                self.on_session_opened(*session, *ttl_ms, token, op.first_sent, scene);
             }
             Answer::KeptAlive {
                 session,
@@ -247,37 +251,37 @@ impl Client {
                 taken,
             } => {
                 let kept = (op.first_sent, *ttl_ms, slot);
-                self.kept_alive(*session, taken, kept, scene);
+                self.on_kept_alive(*session, taken, kept, scene);
             }
-            Answer::SessionClosed { session } => self.session_closed(*session, scene),
+            Answer::SessionClosed { session } => self.on_session_closed(*session, scene),
             Answer::Configured { mark } => self.config_seen = self.config_seen.max(mark.change),
-            Answer::Refused(refusal) => self.refused(&op, refusal, scene),
-            _ => self.worked(&op, answer, scene),
+            Answer::Refused(refusal) => self.on_refused(&op, refusal, scene),
+            _ => self.on_item_answer(&op, answer, scene),
         }
     }
 
-    fn note_answer(&mut self, op: &Op, answer: &Answer, scene: &mut ClientContext<'_>) {
+    fn record_answer(&mut self, op: &Op, answer: &Answer, scene: &mut ClientContext<'_>) {
         match (answer, &op.request.ask) {
             // Of a re-entrant grant only the first entry counts as a grant, and only the last
             // release as a release.
             (Answer::Granted(grant), _) if !self.is_first_entry(grant) => {}
             (Answer::Released { entered: 1.., .. }, _) => {}
             (Answer::Granted(grant), _) => {
-                let op = &self.since_first_asked(op, grant);
+                let op = &self.backdate_to_first_claim(op, grant);
                 for part in grant.parts.iter() {
                     let told = CallOutcome::Granted {
                         fence: grant.fence,
                         mode: part.mode,
                         kept: grant.life == Lifetime::Static && grant.remaining_ms.is_none(),
                     };
-                    self.note_call(&part.key, op, told, scene);
+                    self.record_call(&part.key, op, told, scene);
                 }
             }
             (Answer::Converted { .. }, _) if matches!(op.doing, OpKind::Keep) => {}
             (Answer::Converted { fence }, ClientRequest::Convert(convert)) => {
                 for part in convert.parts.iter() {
                     let (fence, mode) = (*fence, part.mode);
-                    self.note_call(&part.key, op, CallOutcome::Converted { fence, mode }, scene);
+                    self.record_call(&part.key, op, CallOutcome::Converted { fence, mode }, scene);
                 }
             }
             (
@@ -291,10 +295,10 @@ impl Client {
                 match held {
                     Some(held) => {
                         for part in held.parts.iter() {
-                            self.note_call(&part.key, op, told(), scene);
+                            self.record_call(&part.key, op, told(), scene);
                         }
                     }
-                    None => self.note_call(&proof.key, op, told(), scene),
+                    None => self.record_call(&proof.key, op, told(), scene),
                 }
             }
             (
@@ -304,7 +308,7 @@ impl Client {
                 | ClientRequest::ReportFailure { proof, .. },
             ) => {
                 let (fence, already) = (proof.fence, false);
-                self.note_call(
+                self.record_call(
                     &proof.key,
                     op,
                     CallOutcome::Released { fence, already },
@@ -315,13 +319,13 @@ impl Client {
         }
     }
 
-    pub(super) fn extend(
+    pub(super) fn extend_validity(
         &mut self,
         fence: Fence,
         (until, slot): (u64, Slot),
         scene: &mut ClientContext<'_>,
     ) {
-        let until_true = self.believed(scene, until);
+        let until_true = self.valid_until(scene, until);
         if let Some(held) = self.held.iter_mut().find(|held| held.fence == fence)
             && !held.releasing
         {
@@ -334,11 +338,11 @@ impl Client {
     }
 
     /// Whether this is the client's present session. A late answer may be about an earlier one.
-    fn lives_in(&self, session: SessionId) -> bool {
+    fn is_current_session(&self, session: SessionId) -> bool {
         self.session.as_ref().is_some_and(|mine| mine.id == session)
     }
 
-    fn kept_alive(
+    fn on_kept_alive(
         &mut self,
         id: SessionId,
         taken: &[TakenGrant],
@@ -346,14 +350,14 @@ impl Client {
         scene: &mut ClientContext<'_>,
     ) {
         scene.marks.hit(Mark::KeptAlive);
-        if !self.lives_in(id) {
+        if !self.is_current_session(id) {
             return;
         }
-        self.taken_away(taken, scene);
+        self.on_grants_forced(taken, scene);
         let Some(session) = &mut self.session else {
             return;
         };
-        let until = |ms| first_sent.saturating_add(belief_ns(ms));
+        let until = |ms| first_sent.saturating_add(lease_validity_ns(ms));
         session.until = session.until.max(until(ttl_ms));
         let mine = self
             .held
@@ -364,11 +368,11 @@ impl Client {
             // The client may believe in a revoked grant until its end.
             let wanted = taken.iter().find(|taken| taken.fence == fence);
             let ms = wanted.map_or(ttl_ms, |wanted| wanted.remaining_ms.min(ttl_ms));
-            self.extend(fence, (until(ms), slot), scene);
+            self.extend_validity(fence, (until(ms), slot), scene);
         }
     }
 
-    fn session_opened(
+    fn on_session_opened(
         &mut self,
         id: SessionId,
         ttl_ms: u64,
@@ -385,7 +389,7 @@ impl Client {
             id,
             secret,
             ttl_ms,
-            until: first_sent.saturating_add(belief_ns(sure_ms)),
+            until: first_sent.saturating_add(lease_validity_ns(sure_ms)),
             closing: false,
             taken: Vec::new(),
         });
@@ -397,22 +401,22 @@ impl Client {
         scene.acts.push(ClientAction::Wake { at, why });
     }
 
-    fn session_closed(&mut self, session: SessionId, scene: &mut ClientContext<'_>) {
+    fn on_session_closed(&mut self, session: SessionId, scene: &mut ClientContext<'_>) {
         scene.marks.hit(Mark::SessionClosed);
-        if self.lives_in(session) {
-            self.session_over(scene);
+        if self.is_current_session(session) {
+            self.on_session_ended(scene);
         }
     }
 
     /// The session has ended, with all its grants and requests.
-    fn session_over(&mut self, scene: &mut ClientContext<'_>) {
+    fn on_session_ended(&mut self, scene: &mut ClientContext<'_>) {
         self.session = None;
         let mine = self
             .held
             .iter()
             .filter(|held| held.life == Lifetime::Session);
         for held in mine {
-            scene.checkers.beliefs.on_stopped(ZONE, held.fence);
+            scene.checkers.beliefs.on_abandoned(ZONE, held.fence);
         }
         self.held.retain(|held| held.life != Lifetime::Session);
         let named = |op: &Op| matches!(op.request.client, Named::Session { .. });
@@ -423,13 +427,13 @@ impl Client {
             .map(|(id, _)| *id)
             .collect();
         for id in ended {
-            self.forget(id, scene);
+            self.abandon_operation(id, scene);
         }
         self.open_seqs.clear();
     }
 
     /// Whether the session of a request, if it has one, is still open for the client.
-    fn session_goes_on(&self, op: &Op) -> bool {
+    fn is_op_session_open(&self, op: &Op) -> bool {
         let Named::Session { id, .. } = op.request.client else {
             return true;
         };
@@ -439,14 +443,14 @@ impl Client {
 
     /// Checks that a wait was cancelled only because the client cancelled it, disconnected or
     /// closed its session.
-    fn is_cancelled(&self, op: &Op, errors: &mut Violations) {
-        let is_asked_for = op.cancelling || op.left || !self.session_goes_on(op);
+    fn check_cancellation(&self, op: &Op, errors: &mut Violations) {
+        let is_asked_for = op.cancelling || op.left || !self.is_op_session_open(op);
         errors.check(is_asked_for, "a client that waits is not cancelled", || {
             format!("client {} waited, and never hung up", self.index)
         });
     }
 
-    fn refused(&mut self, op: &Op, refusal: &Refusal, scene: &mut ClientContext<'_>) {
+    fn on_refused(&mut self, op: &Op, refusal: &Refusal, scene: &mut ClientContext<'_>) {
         let errors = &mut scene.checkers.errors;
         let local = self.clock.read(scene.now).as_nanos() + errors.clock_slack;
         match (&op.doing, refusal) {
@@ -459,16 +463,16 @@ impl Client {
                 };
                 errors.check(
                     !self.held.iter().any(believes)
-                        || scene.checkers.beliefs.is_taken(ZONE, *fence),
+                        || scene.checkers.beliefs.is_forced(ZONE, *fence),
                     "nothing ends while its holder relies on it",
                     || format!("client {} was told that {fence} is not held", self.index),
                 );
                 self.held.retain(|held| held.fence != *fence);
             }
-            (OpKind::Acquire(_), Refusal::Cancelled) => self.is_cancelled(op, errors),
+            (OpKind::Acquire(_), Refusal::Cancelled) => self.check_cancellation(op, errors),
             (OpKind::Open, Refusal::SessionGone) => {}
             (_, Refusal::SessionGone | Refusal::SessionKilled) => {
-                self.session_refused(op, refusal, local, scene);
+                self.on_session_refused(op, refusal, local, scene);
             }
             (
                 OpKind::Transfer { fence },
@@ -480,13 +484,13 @@ impl Client {
                 | Refusal::ZoneClosed,
             ) => {
                 scene.marks.hit(Mark::NotHandedOn);
-                self.not_transferred(*fence, scene);
+                self.on_transfer_refused(*fence, scene);
             }
             (OpKind::Configure, Refusal::ConfigMoved { now }) => {
                 self.config_seen = self.config_seen.max(now.change);
             }
             (OpKind::Forge, _) => {}
-            (_, Refusal::Forgotten) => errors.broken(
+            (_, Refusal::Forgotten) => errors.record(
                 "a retry gets its answer",
                 format!("client {}: {:?} was forgotten", self.index, op.doing),
             ),
@@ -495,7 +499,7 @@ impl Client {
     }
 
     /// The client was told that its session is gone.
-    fn session_refused(
+    fn on_session_refused(
         &mut self,
         op: &Op,
         refusal: &Refusal,
@@ -529,10 +533,10 @@ impl Client {
             "a client is told that an operator ended its session",
             || format!("client {} was told that an operator did it", self.index),
         );
-        self.session_over(scene);
+        self.on_session_ended(scene);
     }
 
-    fn failed(&mut self, id: u64, failure: &Failure, scene: &mut ClientContext<'_>) {
+    fn on_failed(&mut self, id: u64, failure: &Failure, scene: &mut ClientContext<'_>) {
         let Some(op) = self.ops.get(&id) else {
             return;
         };
@@ -544,12 +548,12 @@ impl Client {
                 errors.check(forged, "the right proof is taken", || {
                     format!("{:?}", op.doing)
                 });
-                self.finish(id, scene);
+                self.finish_operation(id, scene);
                 return;
             }
             Failure::Invalid(what) => {
                 let detail = format!("{:?}: {what}", op.doing);
-                errors.broken("a right request is taken", detail);
+                errors.record("a right request is taken", detail);
                 return;
             }
             // The client retries until it has the right, or gives up.
@@ -560,7 +564,7 @@ impl Client {
             }
             Failure::Unauthenticated(_) | Failure::Forbidden(_) | Failure::NoSuchZone => {
                 let detail = format!("{:?}: {failure}", op.doing);
-                errors.broken(
+                errors.record(
                     "clients that need no rights are refused nothing for want of them",
                     detail,
                 );
@@ -570,7 +574,7 @@ impl Client {
                 scene.marks.hit(Mark::AnsweredBusy);
                 // A server accepts few watches. Clients that insist would keep each other waiting.
                 if matches!(op.request.ask, ClientRequest::Watch(_)) {
-                    self.finish(id, scene);
+                    self.finish_operation(id, scene);
                     return;
                 }
             }
@@ -589,13 +593,13 @@ impl Client {
                     why: WakeReason::Retry { op: id, attempts },
                 });
             }
-            Failure::Late { slot } => return self.on_late(id, *slot, scene),
+            Failure::Late { slot } => return self.on_refused_as_late(id, *slot, scene),
             Failure::Stalled => scene.marks.hit(Mark::AnsweredStalled),
             Failure::NoQuorum => scene.marks.hit(Mark::AnsweredNoQuorum),
             Failure::Unknown => scene.marks.hit(Mark::AnsweredUnknown),
         }
         if op.request.client == Named::None && !op.doing.is_read() {
-            self.forget(id, scene);
+            self.abandon_operation(id, scene);
         }
     }
 }

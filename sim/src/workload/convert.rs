@@ -3,9 +3,9 @@
 //! before the answer arrives.
 
 use super::operation::{Op, OpKind};
-use super::{Client, ClientAction, ClientContext, HeldGrant, WakeReason, ZONE, belief_ns};
+use super::{Client, ClientAction, ClientContext, HeldGrant, WakeReason, ZONE, lease_validity_ns};
 use crate::Nanos;
-use crate::check::locks::converted;
+use crate::check::locks::with_converted_part;
 use crate::scenario::MS;
 use tenure_core::base::ids::Fence;
 use tenure_core::node::input::{ClientRequest, Convert, Token};
@@ -56,19 +56,19 @@ fn is_convertible(held: &HeldGrant) -> bool {
 
 impl Client {
     /// Converts a held lock from time to time. Returns whether it did.
-    pub(super) fn converts(&mut self, scene: &mut ClientContext<'_>) -> bool {
+    pub(super) fn maybe_convert(&mut self, scene: &mut ClientContext<'_>) -> bool {
         if !self.converter.chance(self.knobs.convert_ppm) {
             return false;
         }
         let closing = self.is_closing();
-        if !closing && self.keeps(scene) {
+        if !closing && self.maybe_convert_to_same(scene) {
             return true;
         }
         let Some(at) = self.held.iter().position(is_convertible) else {
             return false;
         };
         let part = self.held[at].parts.first().clone();
-        let Some((mode, is_less)) = self.another_mode(part.mode).filter(|_| !closing) else {
+        let Some((mode, is_less)) = self.random_other_mode(part.mode).filter(|_| !closing) else {
             return false;
         };
         let part = Part { mode, ..part };
@@ -80,9 +80,9 @@ impl Client {
         };
         let held = self.held.remove(at);
         if is_less {
-            self.has_less_from_now(&held, &part, scene);
+            self.rely_on_weaker_mode(&held, &part, scene);
         }
-        let to = converted(&held.parts, &part);
+        let to = with_converted_part(&held.parts, &part);
         let proof = &held.proof;
         let ask = ClientRequest::Convert(Convert {
             parts: to.clone(),
@@ -92,15 +92,15 @@ impl Client {
             bound: None,
             wait_ms,
         });
-        let name = self.name();
+        let name = self.next_identity();
         let change = Conversion { held, to };
-        self.start(OpKind::Convert(Box::new(change)), name, ask, scene);
+        self.start_operation(OpKind::Convert(Box::new(change)), name, ask, scene);
         true
     }
 
     /// While a conversion waits, asks for the modes that the client has already. That changes
     /// nothing, whatever happens to the other request. Returns whether it did.
-    fn keeps(&mut self, scene: &mut ClientContext<'_>) -> bool {
+    fn maybe_convert_to_same(&mut self, scene: &mut ClientContext<'_>) -> bool {
         let waiting = self.ops.values().find_map(|op| match &op.doing {
             OpKind::Convert(change) if op.ticket.is_some() => Some(change.held.clone()),
             _ => None,
@@ -114,13 +114,13 @@ impl Client {
             bound: None,
             wait_ms: 0,
         });
-        let name = self.name();
-        self.start(OpKind::Keep, name, ask, scene);
+        let name = self.next_identity();
+        self.start_operation(OpKind::Keep, name, ask, scene);
         true
     }
 
     /// Another mode or number of permits, and whether it is weaker.
-    fn another_mode(&mut self, had: Mode) -> Option<(Mode, bool)> {
+    fn random_other_mode(&mut self, had: Mode) -> Option<(Mode, bool)> {
         if let Mode::Permits { n: had, capacity } = had {
             let others = capacity.checked_sub(1).filter(|others| *others > 0)?;
             let n = self.converter.range(1, others.into()) as u32;
@@ -128,13 +128,13 @@ impl Client {
             return Some((Mode::Permits { n, capacity }, n < had));
         }
         let had = LADDER.iter().position(|mode| *mode == had)?;
-        let wanted = self.another_rung(had);
+        let wanted = self.random_other_strength(had);
         Some((LADDER[wanted], wanted < had))
     }
 
     /// Mostly a stronger mode: most locks are taken in the strongest one, and the client wants that
     /// back.
-    fn another_rung(&mut self, had: usize) -> usize {
+    fn random_other_strength(&mut self, had: usize) -> usize {
         let above = LADDER.len() - 1 - had;
         let is_above = above > 0 && (had == 0 || self.converter.chance(MORE_PPM));
         if is_above {
@@ -144,9 +144,9 @@ impl Client {
         }
     }
 
-    fn has_less_from_now(&self, held: &HeldGrant, part: &Part, scene: &mut ClientContext<'_>) {
+    fn rely_on_weaker_mode(&self, held: &HeldGrant, part: &Part, scene: &mut ClientContext<'_>) {
         let checkers = &mut *scene.checkers;
-        checkers.beliefs.on_less((ZONE, held.fence), part);
+        checkers.beliefs.on_downgraded((ZONE, held.fence), part);
         let less = (held.fence, part.mode);
         checkers
             .calls
@@ -174,13 +174,13 @@ impl Client {
             if let OpKind::Convert(change) = &op.doing
                 && change.held.life == Lifetime::Session
             {
-                scene.checkers.beliefs.on_stopped(ZONE, change.held.fence);
+                scene.checkers.beliefs.on_abandoned(ZONE, change.held.fence);
             }
         }
     }
 
     /// A conversion was answered, and the client believes in its result.
-    pub(super) fn converted(
+    pub(super) fn on_converted(
         &mut self,
         change: &Conversion,
         (answer, token): (&Answer, Option<Token>),
@@ -191,16 +191,16 @@ impl Client {
         match answer {
             Answer::Granted(grant) => {
                 if let Some(token) = token {
-                    self.has_more(held, (grant, token), first_sent, scene);
+                    self.on_upgraded(held, (grant, token), first_sent, scene);
                 }
             }
-            Answer::Converted { .. } => self.has_still(held, &change.to, scene),
+            Answer::Converted { .. } => self.on_same_grant_kept(held, &change.to, scene),
             Answer::Refused(Refusal::NotHeld) => {
                 let errors = &mut scene.checkers.errors;
                 let local = self.clock.read(scene.now).as_nanos() + errors.clock_slack;
-                let is_over = held.until <= local || !self.lives_on(held);
+                let is_over = held.until <= local || !self.is_grant_session_open(held);
                 errors.check(
-                    is_over || scene.checkers.beliefs.is_taken(ZONE, held.fence),
+                    is_over || scene.checkers.beliefs.is_forced(ZONE, held.fence),
                     "nothing ends while its holder relies on it",
                     || format!("{} was not held when it was converted", held.fence),
                 );
@@ -214,21 +214,21 @@ impl Client {
                 | Refusal::Revoked
                 | Refusal::Cancelled
                 | Refusal::ZoneClosed,
-            ) => self.has_still(held, &held.parts, scene),
+            ) => self.on_same_grant_kept(held, &held.parts, scene),
             // Another attempt may still take effect, so the client lets the grant expire.
             _ => {}
         }
     }
 
     /// Whether the grant's session, if it lives with one, is still open for the client.
-    fn lives_on(&self, held: &HeldGrant) -> bool {
+    fn is_grant_session_open(&self, held: &HeldGrant) -> bool {
         let session = self.session.as_ref().filter(|session| !session.closing);
         let is_its = session.is_some_and(|session| Some(session.id) == held.proof.session);
         held.life != Lifetime::Session || is_its
     }
 
     /// The client has a new grant, for the remaining life of the old one.
-    fn has_more(
+    fn on_upgraded(
         &mut self,
         held: &HeldGrant,
         (grant, token): (&Grant, Token),
@@ -236,19 +236,24 @@ impl Client {
         scene: &mut ClientContext<'_>,
     ) {
         if held.life == Lifetime::Session {
-            return self.hold(grant, token, first_sent, scene);
+            return self.hold_grant(grant, token, first_sent, scene);
         }
-        let left = grant.remaining_ms.map_or(0, belief_ns);
+        let left = grant.remaining_ms.map_or(0, lease_validity_ns);
         let until = held.until.max(first_sent.saturating_add(left));
-        self.believe(grant, token, until, scene);
+        self.rely_on_grant(grant, token, until, scene);
     }
 
     /// The client has the same grant, with these parts.
-    fn has_still(&mut self, held: &HeldGrant, parts: &LockSet, scene: &mut ClientContext<'_>) {
-        if !self.lives_on(held) {
+    fn on_same_grant_kept(
+        &mut self,
+        held: &HeldGrant,
+        parts: &LockSet,
+        scene: &mut ClientContext<'_>,
+    ) {
+        if !self.is_grant_session_open(held) {
             return;
         }
-        let until = self.believed(scene, held.until);
+        let until = self.valid_until(scene, held.until);
         let (errors, beliefs) = (&mut scene.checkers.errors, &mut scene.checkers.beliefs);
         let place = (ZONE, held.fence);
         beliefs.on_held(scene.now, self.index, (place, parts), until, errors);

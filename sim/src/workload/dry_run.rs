@@ -22,7 +22,7 @@ const COMMAND_ID: CommandId = CommandId {
 const LISTED: usize = 64;
 
 /// The log operation of a request, for the checkers.
-fn operation(ask: &ClientRequest) -> Option<Operation> {
+fn to_log_operation(ask: &ClientRequest) -> Option<Operation> {
     Some(match ask.clone() {
         ClientRequest::Acquire(acquire) => Operation::Acquire(acquire),
         ClientRequest::Release { proof, all } => Operation::Release {
@@ -55,7 +55,7 @@ fn operation(ask: &ClientRequest) -> Option<Operation> {
 impl Client {
     /// Asks for a dry run before one request in eight. Nothing is drawn for that, so the other
     /// draws of a seed stay the same.
-    pub(super) fn asks_first(
+    pub(super) fn maybe_dry_run(
         &mut self,
         doing: &OpKind,
         ask: &ClientRequest,
@@ -64,10 +64,10 @@ impl Client {
         if scene.draining || matches!(doing, OpKind::Forge) || !self.numbers.is_multiple_of(8) {
             return;
         }
-        let Some(operation) = operation(ask) else {
+        let Some(operation) = to_log_operation(ask) else {
             return;
         };
-        let client = self.name();
+        let client = self.next_identity();
         let command = Command {
             validity: Validity::ALWAYS,
             zone: ZONE,
@@ -76,22 +76,22 @@ impl Client {
             command_id: COMMAND_ID,
             operation,
         };
-        scene.checkers.history.on_asked_first(&command);
+        scene.checkers.history.on_dry_run_requested(&command);
         let ask = Box::new(ask.clone());
         let is_stale = false;
         let ask = ClientRequest::Explain { ask, is_stale };
-        self.start(OpKind::Explain(Box::new(command)), client, ask, scene);
+        self.start_operation(OpKind::Explain(Box::new(command)), client, ask, scene);
     }
 
     /// A dry run was answered.
-    pub(super) fn foretold(
+    pub(super) fn on_dry_run_answered(
         &mut self,
         op: u64,
         outcome: &DryRun,
         (began, slot): (Slot, Slot),
         scene: &mut ClientContext<'_>,
     ) {
-        let Some(op) = self.finish(op, scene) else {
+        let Some(op) = self.finish_operation(op, scene) else {
             return;
         };
         let checkers = &mut *scene.checkers;
@@ -102,22 +102,22 @@ impl Client {
         );
         if let OpKind::Explain(command) = &op.doing {
             let (history, errors) = (&mut checkers.history, &mut checkers.errors);
-            history.on_foretold((slot, command), outcome, errors, scene.marks);
+            history.on_dry_run_answered((slot, command), outcome, errors, scene.marks);
         }
     }
 
-    pub(super) fn list(&mut self, scene: &mut ClientContext<'_>) {
+    pub(super) fn list_locks(&mut self, scene: &mut ClientContext<'_>) {
         let limit = LISTED;
         let listing = Listing {
             limit,
             ..Listing::default()
         };
         let ask = ClientRequest::Read(Query::List(listing));
-        self.start(OpKind::Inspect, Named::None, ask, scene);
+        self.start_operation(OpKind::Inspect, Named::None, ask, scene);
     }
 
     /// A page of a list was answered. Each of its locks is checked like a single read.
-    pub(super) fn listed(
+    pub(super) fn on_list_page(
         &mut self,
         op: u64,
         page: &Page,
@@ -132,8 +132,8 @@ impl Client {
             || format!("{page:?}"),
         );
         for lock in &page.locks {
-            self.read(lock, slots, scene);
+            self.on_lock_read(lock, slots, scene);
         }
-        self.finish(op, scene);
+        self.finish_operation(op, scene);
     }
 }

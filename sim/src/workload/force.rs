@@ -20,11 +20,11 @@ impl Client {
     /// Takes a grant that the client saw, which may have ended since, or one of its own. If the
     /// grant belongs to a session, the client sometimes ends the session instead. Returns whether
     /// it did.
-    pub(super) fn takes(&mut self, scene: &mut ClientContext<'_>) -> bool {
+    pub(super) fn maybe_force(&mut self, scene: &mut ClientContext<'_>) -> bool {
         if self.knobs.force_ppm == 0 || !self.taker.chance(self.knobs.force_ppm) {
             return false;
         }
-        let Some((key, fence, session)) = self.any_seen() else {
+        let Some((key, fence, session)) = self.random_seen_grant() else {
             return false;
         };
         let cause = Cause {
@@ -37,24 +37,24 @@ impl Client {
                 let force = Force {
                     key,
                     fence,
-                    after_ms: self.after_ms(),
+                    after_ms: self.random_notice_ms(),
                     cause,
                 };
                 (OpKind::Force, ClientRequest::Force(force))
             }
         };
         let name = Named::Key(self.request_id());
-        self.start(doing, name, ask, scene);
+        self.start_operation(doing, name, ask, scene);
         true
     }
 
     /// The time that the holder gets; none if the operator takes the grant at once.
-    fn after_ms(&mut self) -> Option<u64> {
+    fn random_notice_ms(&mut self) -> Option<u64> {
         let waits = self.taker.chance(REVOKE_PPM);
         waits.then(|| self.taker.below(AFTER_MS_MAX))
     }
 
-    fn any_seen(&mut self) -> Option<(Key, Fence, Option<SessionId>)> {
+    fn random_seen_grant(&mut self) -> Option<(Key, Fence, Option<SessionId>)> {
         let own = self.held.iter().map(|held| {
             let proof = &held.proof;
             (proof.key.clone(), held.fence, proof.session)
@@ -65,7 +65,7 @@ impl Client {
     }
 
     /// A keep-alive tells which grants of the session operators took or revoked.
-    pub(super) fn taken_away(&mut self, taken: &[TakenGrant], scene: &mut ClientContext<'_>) {
+    pub(super) fn on_grants_forced(&mut self, taken: &[TakenGrant], scene: &mut ClientContext<'_>) {
         if let Some(session) = &mut self.session {
             session.taken = taken.to_vec();
         }
@@ -74,7 +74,7 @@ impl Client {
             let mark = [Mark::ToldToGiveBack, Mark::ToldOfTaken][usize::from(is_gone)];
             scene.marks.hit(mark);
             if is_gone {
-                scene.checkers.beliefs.on_stopped(ZONE, taken.fence);
+                scene.checkers.beliefs.on_abandoned(ZONE, taken.fence);
                 self.held.retain(|held| held.fence != taken.fence);
             }
         }

@@ -35,31 +35,31 @@ const POLL: Nanos = 300 * MS;
 /// The lease of an item at the end of a run.
 const LAST_LEASE: Lifetime = Lifetime::Lease { ttl_ms: 1_000 };
 
-fn channel(queue: &str, pairs: Option<&Key>) -> Key {
+fn channel_key(queue: &str, pairs: Option<&Key>) -> Key {
     Key::channel(queue, pairs).expect("these are the names of a channel")
 }
 
-fn next_item(queue: &str, selector: Option<&Selector>, order: ChannelOrder) -> LockSet {
+fn take_item_parts(queue: &str, selector: Option<&Selector>, order: ChannelOrder) -> LockSet {
     LockSet::next_item(queue, selector, order).expect("this is the name of a queue")
 }
 
 impl Client {
     /// Does something with limits or work queues.
-    pub(super) fn work(&mut self, scene: &mut ClientContext<'_>) {
+    pub(super) fn start_work_action(&mut self, scene: &mut ClientContext<'_>) {
         match self.rand.below(100) {
             0..12 => self.change_limit(scene),
-            12..40 => self.push(scene),
-            40..70 => self.claim(Self::any_limited, scene),
-            _ => self.claim(|client| Some(client.any_item()), scene),
+            12..40 => self.push_item(scene),
+            40..70 => self.claim(Self::random_limited_claim, scene),
+            _ => self.claim(|client| Some(client.random_item_claim()), scene),
         }
     }
 
-    fn one_of<T: Copy>(&mut self, all: &[T]) -> T {
+    fn pick<T: Copy>(&mut self, all: &[T]) -> T {
         all[self.rand.index(all.len())]
     }
 
     fn change_limit(&mut self, scene: &mut ClientContext<'_>) {
-        let (name, group, lowest) = self.one_of(&LIMITS);
+        let (name, group, lowest) = self.pick(&LIMITS);
         let name = name.to_owned();
         let ask = if self.rand.chance(100_000) {
             ClientRequest::RemoveLimit { name }
@@ -70,61 +70,61 @@ impl Client {
             ClientRequest::SetLimit { name, group, max }
         };
         let name = Named::Key(self.request_id());
-        self.start(OpKind::Write, name, ask, scene);
+        self.start_operation(OpKind::Write, name, ask, scene);
     }
 
     /// Any repository, and a further pair with one of these values.
     fn any_pairs(&mut self, name: &str, values: &[&str]) -> Key {
-        let pairs = [("repo", self.one_of(&REPOS)), (name, self.one_of(values))];
+        let pairs = [("repo", self.pick(&REPOS)), (name, self.pick(values))];
         let pairs = pairs.map(|(name, value)| (name, Value::String(value.into())));
         Key::from_pairs(&pairs).expect("these are pairs")
     }
 
     /// A claim for limits, sometimes with one of the locks that other claims compete for.
-    fn any_limited(&mut self) -> Option<LockSet> {
-        let permits = self.one_of(&[1, 1, 1, 2]);
+    fn random_limited_claim(&mut self) -> Option<LockSet> {
+        let permits = self.pick(&[1, 1, 1, 2]);
         let key = self.any_pairs("user", &USERS).limited(permits).ok()?;
         let mode = Mode::Shared;
         let mut parts = vec![Part { key, mode }];
         if self.rand.chance(300_000) {
-            let (key, mode) = (self.any_key(), self.one_of(&[mode, Mode::Exclusive]));
+            let (key, mode) = (self.any_key(), self.pick(&[mode, Mode::Exclusive]));
             parts.push(Part { key, mode });
         }
         let is_busy = parts.iter().any(|part| self.is_busy_with(&part.key));
         LockSet::new(parts).ok().filter(|_| !is_busy)
     }
 
-    fn any_item(&mut self) -> LockSet {
+    fn random_item_claim(&mut self) -> LockSet {
         let selector = self.rand.chance(300_000).then(|| {
-            let text = format!("repo = {:?}", self.one_of(&REPOS));
+            let text = format!("repo = {:?}", self.pick(&REPOS));
             Selector::parse(&text).expect("this is a selector")
         });
-        let (queue, order) = (self.one_of(&QUEUES), self.one_of(&ChannelOrder::ALL));
-        next_item(queue, selector.as_ref(), order)
+        let (queue, order) = (self.pick(&QUEUES), self.pick(&ChannelOrder::ALL));
+        take_item_parts(queue, selector.as_ref(), order)
     }
 
-    fn push(&mut self, scene: &mut ClientContext<'_>) {
+    fn push_item(&mut self, scene: &mut ClientContext<'_>) {
         if self.is_closing() {
             return;
         }
         let pairs = self.any_pairs("part", &["front", "back"]);
         let is_delayed = self.rand.chance(150_000);
         let ask = ClientRequest::Push {
-            channel: channel(self.one_of(&QUEUES), Some(&pairs)),
+            channel: channel_key(self.pick(&QUEUES), Some(&pairs)),
             // Each push has its own data, by which the checkers recognize it.
             data: Bytes::from(format!("client-{}/{}", self.index, self.numbers)),
             replace: self.rand.chance(400_000),
             delay_ms: u64::from(is_delayed) * self.rand.log_uniform(1, 2_000),
-            priority: self.one_of(&[0, 0, 5, 9]),
-            attempts: self.one_of(&[0, 1, 2, 3]),
+            priority: self.pick(&[0, 0, 5, 9]),
+            attempts: self.pick(&[0, 1, 2, 3]),
             retries_last: self.rand.chance(300_000),
         };
-        let name = self.name();
-        self.start(OpKind::Write, name, ask, scene);
+        let name = self.next_identity();
+        self.start_operation(OpKind::Write, name, ask, scene);
     }
 
     /// The request by which a worker ends its attempt at an item.
-    pub(super) fn reporting(&mut self, proof: Proof, is_draining: bool) -> ClientRequest {
+    pub(super) fn report_request(&mut self, proof: Proof, is_draining: bool) -> ClientRequest {
         match self.rand.below(100) {
             0..10 if !is_draining => ClientRequest::FailAttempt { proof },
             10..20 if !is_draining => ClientRequest::fail_attempt(proof, Some(3), "no disk".into()),
@@ -134,7 +134,7 @@ impl Client {
     }
 
     /// At the end of a run, asks the queues in turn for what is left in them.
-    pub(super) fn empty_queues(&mut self, scene: &mut ClientContext<'_>) {
+    pub(super) fn drain_work_queues(&mut self, scene: &mut ClientContext<'_>) {
         let is_claiming = |op: &Op| matches!(op.doing, OpKind::Acquire(_));
         let is_busy = self.is_closing() || self.ops.values().any(is_claiming);
         if self.knobs.work_ppm == 0 || is_busy || scene.now < self.polls_at {
@@ -143,12 +143,17 @@ impl Client {
         self.polls_at = scene.now + POLL;
         self.looks += 1;
         let queue = QUEUES[self.looks as usize % QUEUES.len()];
-        let parts = next_item(queue, None, ChannelOrder::Oldest);
-        self.ask_for((parts, LAST_LEASE, false), scene);
+        let parts = take_item_parts(queue, None, ChannelOrder::Oldest);
+        self.start_claim((parts, LAST_LEASE, false), scene);
     }
 
     /// A request was answered that may be about an item.
-    pub(super) fn worked(&mut self, op: &Op, answer: &Answer, scene: &mut ClientContext<'_>) {
+    pub(super) fn on_item_answer(
+        &mut self,
+        op: &Op,
+        answer: &Answer,
+        scene: &mut ClientContext<'_>,
+    ) {
         match (answer, &op.request.ask) {
             (Answer::Completed { .. }, ClientRequest::Complete { proof }) => {
                 self.held.retain(|held| held.fence != proof.fence);
@@ -174,13 +179,13 @@ impl Client {
     }
 
     fn retry_or_drop(&mut self, of: &Key, item: ItemId, scene: &mut ClientContext<'_>) {
-        let queue = channel(of.queue(), None);
+        let queue = channel_key(of.queue(), None);
         let ask = if self.rand.chance(500_000) {
             ClientRequest::RetryItem { queue, item }
         } else {
             ClientRequest::DropItem { queue, item }
         };
         let name = Named::Key(self.request_id());
-        self.start(OpKind::Write, name, ask, scene);
+        self.start_operation(OpKind::Write, name, ask, scene);
     }
 }

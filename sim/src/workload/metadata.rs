@@ -1,7 +1,7 @@
 //! A client that changes the capacity or the metadata of locks.
 
 use super::operation::OpKind;
-use super::requests::{CAPACITY, is_by_permits};
+use super::requests::{CAPACITY, is_semaphore};
 use super::{Client, ClientContext};
 use bytes::Bytes;
 use tenure_core::node::input::ClientRequest;
@@ -18,7 +18,7 @@ impl Client {
     /// Changes the capacity of a lock that is shared by permits, mostly back to the usual one.
     pub(super) fn resize(&mut self, scene: &mut ClientContext<'_>) {
         let index = self.rand.index(self.keys.len());
-        if !is_by_permits(index) {
+        if !is_semaphore(index) {
             return;
         }
         let usual = self.rand.chance(600_000);
@@ -29,7 +29,7 @@ impl Client {
         };
         let key = self.keys[index].clone();
         let name = Named::Key(self.request_id());
-        self.start(
+        self.start_operation(
             OpKind::Write,
             name,
             ClientRequest::Resize { key, capacity },
@@ -39,9 +39,9 @@ impl Client {
 
     /// Writes metadata on a lock, as its holder if the client holds it. Every other write is
     /// conditional on the version that the client saw. Nothing is drawn for that, as for all reads.
-    pub(super) fn write(&mut self, key: Key, scene: &mut ClientContext<'_>) {
+    pub(super) fn write_metadata(&mut self, key: Key, scene: &mut ClientContext<'_>) {
         if (self.looks / 5) % 3 == 2 {
-            return self.pass_gate(key, scene);
+            return self.change_min_fence(key, scene);
         }
         let is_mine = |held: &&super::HeldGrant| held.proof.key == key && !held.releasing;
         let proof = self
@@ -65,11 +65,11 @@ impl Client {
         };
         let name = match proof {
             // A write with the proof of a session's grant belongs to that session.
-            Some(_) => self.name(),
+            Some(_) => self.next_identity(),
             None => Named::Key(self.request_id()),
         };
         let write = Box::new(write);
-        self.start(
+        self.start_operation(
             OpKind::Write,
             name,
             ClientRequest::Write { write, proof },
@@ -79,14 +79,14 @@ impl Client {
 
     /// Raises the lowest fence that a lock accepts to that of its holder, or to an old fence, as a
     /// former holder that does not know better. Sometimes an operator removes the limit.
-    fn pass_gate(&mut self, key: Key, scene: &mut ClientContext<'_>) {
+    fn change_min_fence(&mut self, key: Key, scene: &mut ClientContext<'_>) {
         let is_mine = |held: &&super::HeldGrant| held.parts.of(&key).is_some();
         let held = self.held.iter().find(is_mine).map(|held| held.fence);
         let seen = self.seen.iter().find(|(seen, ..)| *seen == key);
         let fence = held.or(seen.map(|(_, fence, _)| *fence));
         let fence = fence.filter(|_| !(self.looks / 15).is_multiple_of(8));
         let name = Named::Key(self.request_id());
-        self.start(
+        self.start_operation(
             OpKind::Write,
             name,
             ClientRequest::Pass { key, fence },
@@ -95,7 +95,7 @@ impl Client {
     }
 
     /// The taints that the client tolerates. Half of the clients tolerate all.
-    pub(super) fn tolerated(&self) -> Tags {
+    pub(super) fn tolerated_taints(&self) -> Tags {
         if self.index.is_multiple_of(2) {
             taints()
         } else {
@@ -113,7 +113,7 @@ impl Client {
     }
 
     /// The life of a static lock. Every other one has an end.
-    pub(super) const fn for_long(&self, lease: Lifetime) -> Lifetime {
+    pub(super) const fn static_lifetime(&self, lease: Lifetime) -> Lifetime {
         match lease {
             Lifetime::Lease { ttl_ms } if self.acked.is_multiple_of(2) => {
                 Lifetime::Fixed { ms: ttl_ms }

@@ -96,9 +96,9 @@ impl OpKind {
 
 impl Op {
     /// The client gives up the operation, and no longer believes in a grant that it was converting.
-    pub(super) fn stop_believing(&self, scene: &mut ClientContext<'_>) {
+    pub(super) fn stop_relying(&self, scene: &mut ClientContext<'_>) {
         if let OpKind::Convert(change) = &self.doing {
-            scene.checkers.beliefs.on_stopped(ZONE, change.fence());
+            scene.checkers.beliefs.on_abandoned(ZONE, change.fence());
         }
     }
 }

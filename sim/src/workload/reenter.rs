@@ -13,28 +13,28 @@ use tenure_core::protocol::lock_set::{LockSet, Part};
 const ENTERING_MAX: usize = 4;
 
 /// The claim of an operation, if it is re-entrant.
-fn entering(op: &Op) -> Option<&Acquire> {
+fn reentrant_claim(op: &Op) -> Option<&Acquire> {
     match &op.doing {
         OpKind::Acquire(acquire) if acquire.reentrant => Some(acquire),
         _ => None,
     }
 }
 
-fn meets(one: &LockSet, other: &LockSet) -> bool {
+fn has_common_key(one: &LockSet, other: &LockSet) -> bool {
     one.iter().any(|part| other.of(&part.key).is_some())
 }
 
 impl Client {
     /// Claims again the locks of a re-entrant grant or claim, mostly in the same modes, and
     /// sometimes in weaker or stronger ones. Returns whether it did.
-    pub(super) fn enters_again(&mut self, scene: &mut ClientContext<'_>) -> bool {
+    pub(super) fn maybe_reenter(&mut self, scene: &mut ClientContext<'_>) -> bool {
         if self.knobs.reenter_ppm == 0 || !self.rand.chance(self.knobs.reenter_ppm) {
             return false;
         }
         let is_open =
             |held: &&super::HeldGrant| held.entries > 0 && !held.releasing && !held.forgotten;
         let held = self.held.iter().filter(is_open).map(|held| &held.parts);
-        let asked = self.ops.values().filter_map(entering);
+        let asked = self.ops.values().filter_map(reentrant_claim);
         let under_way = asked.clone().count();
         let all: Vec<LockSet> = held
             .chain(asked.map(|acquire| &acquire.parts))
@@ -45,13 +45,13 @@ impl Client {
             return false;
         }
         let parts = all[self.rand.index(all.len())].clone();
-        if let Some(parts) = self.varied(&parts) {
-            self.ask_for((parts, Lifetime::Session, true), scene);
+        if let Some(parts) = self.vary_modes(&parts) {
+            self.start_claim((parts, Lifetime::Session, true), scene);
         }
         true
     }
 
-    fn varied(&mut self, parts: &LockSet) -> Option<LockSet> {
+    fn vary_modes(&mut self, parts: &LockSet) -> Option<LockSet> {
         const OTHERS: [Mode; 4] = [
             Mode::Exclusive,
             Mode::Shared,
@@ -82,15 +82,15 @@ impl Client {
     }
 
     /// Whether a claim is in progress that may enter this grant.
-    pub(super) fn is_entering(&self, fence: Fence) -> bool {
+    pub(super) fn is_reentering(&self, fence: Fence) -> bool {
         let held = self.held.iter().find(|held| held.fence == fence);
         let held = held.filter(|held| held.entries > 0);
-        let mut ops = self.ops.values().filter_map(entering);
-        held.is_some_and(|held| ops.any(|acquire| meets(&acquire.parts, &held.parts)))
+        let mut ops = self.ops.values().filter_map(reentrant_claim);
+        held.is_some_and(|held| ops.any(|acquire| has_common_key(&acquire.parts, &held.parts)))
     }
 
     /// A claim got a new grant, or entered an existing one.
-    pub(super) fn taken(
+    pub(super) fn on_granted(
         &mut self,
         grant: &Grant,
         token: Token,
@@ -99,24 +99,25 @@ impl Client {
     ) {
         let fence = grant.fence;
         let Some(held) = self.held.iter_mut().find(|held| held.fence == fence) else {
-            self.hold(grant, token, first_sent, scene);
+            self.hold_grant(grant, token, first_sent, scene);
             if scene.draining && grant.key().kind() == KeyKind::Channel {
-                self.let_go(fence, scene); // other items wait
+                self.release(fence, scene); // other items wait
             }
             return;
         };
         if held.entries > 0 {
             held.entries += 1;
-            self.let_go_later(fence, scene);
+            self.schedule_release(fence, scene);
         }
     }
 
     /// The operation, dated back to the first claim that may have made the grant. If the grant was
     /// entered before, a claim that is over may have made it at any earlier time.
-    pub(super) fn since_first_asked(&self, op: &Op, grant: &Grant) -> Op {
+    pub(super) fn backdate_to_first_claim(&self, op: &Op, grant: &Grant) -> Op {
         let asked = self.ops.values().filter(|other| {
-            let entering = entering(other);
-            grant.entered > 0 && entering.is_some_and(|other| meets(&other.parts, &grant.parts))
+            let entering = reentrant_claim(other);
+            grant.entered > 0
+                && entering.is_some_and(|other| has_common_key(&other.parts, &grant.parts))
         });
         let began = asked.map(|other| other.began).min();
         let began = began.map_or(op.began, |began| began.min(op.began));

@@ -1,7 +1,7 @@
 //! A client that renews its leases, with the same time to live or another one.
 
 use super::operation::OpKind;
-use super::{Client, ClientAction, ClientContext, HeldGrant, WakeReason, ZONE, belief_ns};
+use super::{Client, ClientAction, ClientContext, HeldGrant, WakeReason, ZONE, lease_validity_ns};
 use crate::run::coverage::Mark;
 use tenure_core::base::ids::{Fence, Slot};
 use tenure_core::node::input::ClientRequest;
@@ -19,14 +19,14 @@ impl Client {
             return;
         };
         let proof = held.proof.clone();
-        let other = self.another_ttl(fence, ttl_ms, scene);
+        let other = self.choose_new_ttl(fence, ttl_ms, scene);
         // Each attempt has its own number (rule 15).
-        let name = self.name();
+        let name = self.next_identity();
         let ask = ClientRequest::Renew {
             proof,
             ttl_ms: other,
         };
-        self.start(OpKind::Renew { fence }, name, ask, scene);
+        self.start_operation(OpKind::Renew { fence }, name, ask, scene);
         let ttl_ms = other.unwrap_or(ttl_ms);
         scene.acts.push(ClientAction::Wake {
             at: scene.now + ttl_ms * 1_000_000 / 3,
@@ -35,7 +35,7 @@ impl Client {
     }
 
     /// A renewal that was sent at `sent` was answered.
-    pub(super) fn renewed(
+    pub(super) fn on_renewed(
         &mut self,
         (fence, ttl_ms, number): (Fence, u64, Option<u32>),
         (sent, slot): (u64, Slot),
@@ -47,14 +47,14 @@ impl Client {
         };
         held.renewal = held.renewal.max(number.unwrap_or(0));
         if held.ttl_asked <= sent {
-            let until = sent.saturating_add(belief_ns(ttl_ms));
-            self.extend(fence, (until, slot), scene);
+            let until = sent.saturating_add(lease_validity_ns(ttl_ms));
+            self.extend_validity(fence, (until, slot), scene);
         }
     }
 
     /// A new time to live. A shorter one may take effect as soon as the client asks, so the client
     /// believes in the grant no longer than that.
-    fn another_ttl(
+    fn choose_new_ttl(
         &mut self,
         fence: Fence,
         had_ms: u64,
@@ -67,9 +67,9 @@ impl Client {
         let ttl_ms = self.rand.log_uniform(low, high);
         let mark = [Mark::RenewedForLonger, Mark::RenewedForLess][usize::from(ttl_ms < had_ms)];
         scene.marks.hit(mark);
-        let local = self.local(scene.now);
-        let until = local.saturating_add(belief_ns(ttl_ms));
-        let until_true = self.believed(scene, until);
+        let local = self.local_time(scene.now);
+        let until = local.saturating_add(lease_validity_ns(ttl_ms));
+        let until_true = self.valid_until(scene, until);
         let is_it = |held: &&mut HeldGrant| held.fence == fence;
         if let Some(held) = self.held.iter_mut().find(is_it) {
             held.life = Lifetime::Lease { ttl_ms };

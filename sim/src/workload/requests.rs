@@ -23,20 +23,20 @@ const CLAIMS_MAX: usize = 2;
 pub(super) const CAPACITY: u32 = 3;
 
 /// Whether the `index`-th lock is mostly shared by permits.
-pub(super) const fn is_by_permits(index: usize) -> bool {
+pub(super) const fn is_semaphore(index: usize) -> bool {
     index % 4 == 3
 }
 
 /// The most requests that a client has in progress.
 const OPS_MAX: usize = 8;
 /// The longest time after which a client retries.
-const PATIENCE_MAX: Nanos = 3_000_000_000;
+const TIMEOUT_MAX: Nanos = 3_000_000_000;
 
 impl Client {
-    pub(super) fn decide(&mut self, scene: &mut ClientContext<'_>) {
+    pub(super) fn choose_next_action(&mut self, scene: &mut ClientContext<'_>) {
         if scene.draining {
-            self.wind_up(scene);
-            self.empty_queues(scene);
+            self.release_all(scene);
+            self.drain_work_queues(scene);
             let at = scene.now + self.rand.exponential(self.knobs.think);
             scene.acts.push(ClientAction::Wake {
                 at,
@@ -55,48 +55,48 @@ impl Client {
             return; // more requests would only overload the servers
         }
         if self.operator.chance(3_000) {
-            self.configure(scene);
+            self.change_config(scene);
             return;
         }
-        if self.takes(scene) || self.converts(scene) {
+        if self.maybe_force(scene) || self.maybe_convert(scene) {
             return;
         }
         if self.kind == RequestNaming::Session && self.session.is_none() {
-            self.open(scene);
+            self.open_session(scene);
             return;
         }
         if self.rand.chance(self.knobs.work_ppm) {
-            self.work(scene);
+            self.start_work_action(scene);
         } else if self.rand.chance(self.knobs.read_ppm) {
-            self.look(scene);
+            self.read_or_verify(scene);
         } else if self.rand.chance(self.knobs.forge_ppm) {
-            self.forge(scene);
+            self.send_forged_proof(scene);
         } else if self.rand.chance(20_000) {
-            self.leave_a_queue(scene);
+            self.cancel_a_wait(scene);
         } else if self.rand.chance(5_000) {
-            self.close(scene);
+            self.close_session(scene);
         } else if self.rand.chance(10_000) {
-            self.resume(scene);
+            self.resume_session(scene);
         } else if self.knobs.modes_ppm > 0 && self.rand.chance(15_000) {
             self.resize(scene);
-        } else if !self.enters_again(scene) {
-            self.claim(Self::any_parts, scene);
+        } else if !self.maybe_reenter(scene) {
+            self.claim(Self::random_lock_set, scene);
         }
     }
 
     /// Reads a lock. Every other time it verifies a grant that it knows of, if there is one.
     /// Nothing is drawn for that, so the other draws of a seed stay the same.
-    fn look(&mut self, scene: &mut ClientContext<'_>) {
+    fn read_or_verify(&mut self, scene: &mut ClientContext<'_>) {
         let key = self.any_key();
         self.looks += 1;
         if self.looks.is_multiple_of(3) {
-            return self.watch(key, scene);
+            return self.read_history(key, scene);
         }
         if self.looks.is_multiple_of(5) {
-            return self.write(key, scene);
+            return self.write_metadata(key, scene);
         }
         if self.looks.is_multiple_of(7) {
-            return self.list(scene);
+            return self.list_locks(scene);
         }
         let name = Named::None;
         if self.looks.is_multiple_of(2) {
@@ -105,7 +105,7 @@ impl Client {
             if let Some(held) = self.held.iter().find(is_held) {
                 let verify = Verify::from(held.proof.clone());
                 let doing = OpKind::Verify { until: held.until };
-                return self.start(
+                return self.start_operation(
                     doing,
                     name,
                     ClientRequest::Read(Query::Verify(verify)),
@@ -126,7 +126,7 @@ impl Client {
                 } else {
                     OpKind::Verify { until: 0 }
                 };
-                return self.start(
+                return self.start_operation(
                     doing,
                     name,
                     ClientRequest::Read(Query::Verify(verify)),
@@ -134,7 +134,7 @@ impl Client {
                 );
             }
         }
-        self.start(
+        self.start_operation(
             OpKind::Inspect,
             name,
             ClientRequest::Read(Query::Inspect { key }),
@@ -143,7 +143,7 @@ impl Client {
     }
 
     /// Changes the shared configuration, based on the version that the client saw last.
-    fn configure(&mut self, scene: &mut ClientContext<'_>) {
+    fn change_config(&mut self, scene: &mut ClientContext<'_>) {
         let policy = Policy {
             members_min: 0,
             leader_location: site(self.operator.index(SITES)),
@@ -155,7 +155,7 @@ impl Client {
         };
         let name = Named::Key(self.request_id());
         let ask = ClientRequest::Admin(Admin::Configure(configure));
-        self.start(OpKind::Configure, name, ask, scene);
+        self.start_operation(OpKind::Configure, name, ask, scene);
     }
 
     pub(super) fn any_key(&mut self) -> Key {
@@ -164,18 +164,18 @@ impl Client {
     }
 
     /// Releases all locks and leaves all queues.
-    fn wind_up(&mut self, scene: &mut ClientContext<'_>) {
+    fn release_all(&mut self, scene: &mut ClientContext<'_>) {
         let fences: Vec<Fence> = self.held.iter().map(|held| held.fence).collect();
         for fence in fences {
-            self.let_go(fence, scene);
+            self.release(fence, scene);
         }
-        self.leave_a_queue(scene);
+        self.cancel_a_wait(scene);
         if self.held.is_empty() && self.ops.is_empty() {
-            self.close(scene);
+            self.close_session(scene);
         }
     }
 
-    fn open(&mut self, scene: &mut ClientContext<'_>) {
+    fn open_session(&mut self, scene: &mut ClientContext<'_>) {
         if self.ops.values().any(|op| matches!(op.doing, OpKind::Open)) {
             return;
         }
@@ -187,7 +187,7 @@ impl Client {
         let (low, high) = self.knobs.ttl_ms;
         let ttl_ms = self.rand.log_uniform(low, high);
         let name = Named::Key(self.request_id());
-        self.start(
+        self.start_operation(
             OpKind::Open,
             name,
             ClientRequest::OpenSession {
@@ -207,7 +207,7 @@ impl Client {
         self.index.is_multiple_of(3).then_some(GRACE_MS_MIN)
     }
 
-    fn close(&mut self, scene: &mut ClientContext<'_>) {
+    fn close_session(&mut self, scene: &mut ClientContext<'_>) {
         let Some(session) = &mut self.session else {
             return;
         };
@@ -221,12 +221,12 @@ impl Client {
             .iter()
             .filter(|held| held.life == Lifetime::Session)
         {
-            scene.checkers.beliefs.on_stopped(ZONE, held.fence);
+            scene.checkers.beliefs.on_abandoned(ZONE, held.fence);
         }
         self.held.retain(|held| held.life != Lifetime::Session);
         self.stop_converting(scene);
         let name = Named::Key(self.request_id());
-        self.start(
+        self.start_operation(
             OpKind::Close,
             name,
             ClientRequest::CloseSession { session },
@@ -234,12 +234,12 @@ impl Client {
         );
     }
 
-    fn resume(&mut self, scene: &mut ClientContext<'_>) {
+    fn resume_session(&mut self, scene: &mut ClientContext<'_>) {
         if let Some(session) = &self.session
             && let Some(secret) = session.secret
         {
             let session = session.id;
-            self.start(
+            self.start_operation(
                 OpKind::Resume,
                 Named::None,
                 ClientRequest::Resume { session, secret },
@@ -257,7 +257,7 @@ impl Client {
         }
         let pause = session.ttl_ms * 1_000_000 / 4;
         let session = session.id;
-        self.start(
+        self.start_operation(
             OpKind::KeepAlive,
             Named::None,
             ClientRequest::KeepAlive { session },
@@ -291,7 +291,9 @@ impl Client {
         };
         let life = match self.kind {
             RequestNaming::Session if self.rand.chance(700_000) => Lifetime::Session,
-            RequestNaming::Keyed if is_direct && self.rand.chance(150_000) => self.for_long(lease),
+            RequestNaming::Keyed if is_direct && self.rand.chance(150_000) => {
+                self.static_lifetime(lease)
+            }
             RequestNaming::Session | RequestNaming::Keyed | RequestNaming::Anonymous => lease,
         };
         let by_permits = parts
@@ -302,14 +304,14 @@ impl Client {
             && is_direct
             && !by_permits
             && self.rand.chance(500_000);
-        self.ask_for((parts, life, reentrant), scene);
+        self.start_claim((parts, life, reentrant), scene);
         let may_vanish = life == Lifetime::Static && self.knobs.vanish_ppm > 0;
         if may_vanish && self.rand.chance(self.knobs.vanish_ppm) {
             self.crash(scene);
         }
     }
 
-    pub(super) fn ask_for(
+    pub(super) fn start_claim(
         &mut self,
         claim: (LockSet, Lifetime, bool),
         scene: &mut ClientContext<'_>,
@@ -328,13 +330,13 @@ impl Client {
             },
             // Each claim has its own holder name, by which the checkers recognize it.
             holder: Bytes::from(format!("client-{}/{}", self.index, self.numbers)),
-            delay_ms: self.any_delay(),
+            delay_ms: self.random_lock_delay(),
             priority: self.priority(),
-            tolerates: self.tolerated(),
+            tolerates: self.tolerated_taints(),
             any,
         };
-        let name = self.name();
-        self.start(
+        let name = self.next_identity();
+        self.start_operation(
             OpKind::Acquire(acquire.clone()),
             name,
             ClientRequest::Acquire(acquire),
@@ -352,7 +354,7 @@ impl Client {
         }
     }
 
-    fn any_delay(&mut self) -> u64 {
+    fn random_lock_delay(&mut self) -> u64 {
         if self.loser.chance(self.knobs.delay_ppm) {
             self.loser.log_uniform(1, 3_000)
         } else {
@@ -361,7 +363,7 @@ impl Client {
     }
 
     /// One or several keys, none of which the client holds or asks for.
-    fn any_parts(&mut self) -> Option<LockSet> {
+    fn random_lock_set(&mut self) -> Option<LockSet> {
         let many = self.rand.chance(self.knobs.many_ppm);
         let count = if many { self.rand.range(2, 3) } else { 1 };
         let mut parts: Vec<Part> = Vec::new();
@@ -383,7 +385,7 @@ impl Client {
             Mode::ProtectedWrite,
         ];
         let is_odd = self.rand.chance(20_000);
-        if self.knobs.modes_ppm > 0 && is_by_permits(index) != is_odd {
+        if self.knobs.modes_ppm > 0 && is_semaphore(index) != is_odd {
             let capacity = if self.rand.chance(50_000) {
                 4
             } else {
@@ -408,7 +410,7 @@ impl Client {
         held.any(|held| held.parts.of(key).is_some()) || ops.any(|op| op.doing.is_for(key))
     }
 
-    fn leave_a_queue(&mut self, scene: &mut ClientContext<'_>) {
+    fn cancel_a_wait(&mut self, scene: &mut ClientContext<'_>) {
         let waiting = self
             .ops
             .iter()
@@ -420,8 +422,8 @@ impl Client {
         if let Some(op) = self.ops.get_mut(&id) {
             op.cancelling = true;
         }
-        let name = self.name();
-        self.start(
+        let name = self.next_identity();
+        self.start_operation(
             OpKind::Cancel,
             name,
             ClientRequest::Cancel { ticket },
@@ -430,13 +432,13 @@ impl Client {
     }
 
     /// Sends a request with a forged proof.
-    fn forge(&mut self, scene: &mut ClientContext<'_>) {
+    fn send_forged_proof(&mut self, scene: &mut ClientContext<'_>) {
         if self.seen.is_empty() {
             return;
         }
         let index = self.rand.index(self.seen.len());
         let (key, fence, session) = self.seen.swap_remove(index);
-        let token = Token([self.rand.any() as u8; 32]);
+        let token = Token([self.rand.next_u64() as u8; 32]);
         let proof = Proof {
             key,
             fence,
@@ -452,14 +454,14 @@ impl Client {
             let ttl_ms = None;
             ClientRequest::Renew { proof, ttl_ms }
         };
-        self.start(OpKind::Forge, name, ask, scene);
+        self.start_operation(OpKind::Forge, name, ask, scene);
     }
 
     /// Releases a lock. The client stops believing in it as soon as it sends the release. It leaves
     /// a re-entrant grant as often as it entered it.
-    pub(super) fn let_go(&mut self, fence: Fence, scene: &mut ClientContext<'_>) {
-        if self.is_entering(fence) || self.is_converting(fence) {
-            self.let_go_later(fence, scene);
+    pub(super) fn release(&mut self, fence: Fence, scene: &mut ClientContext<'_>) {
+        if self.is_reentering(fence) || self.is_converting(fence) {
+            self.schedule_release(fence, scene);
             return;
         }
         let at_once = self.knobs.reenter_ppm > 0 && self.rand.chance(200_000);
@@ -475,9 +477,11 @@ impl Client {
         if held.entries > 1 && !all {
             held.entries -= 1;
             let checkers = &mut scene.checkers;
-            checkers.history.on_release_asked(scene.now, ZONE, fence);
-            let name = self.name();
-            self.start(
+            checkers
+                .history
+                .on_release_requested(scene.now, ZONE, fence);
+            let name = self.next_identity();
+            self.start_operation(
                 OpKind::Release { fence },
                 name,
                 ClientRequest::release(proof),
@@ -488,34 +492,37 @@ impl Client {
         scene.marks.sometimes(all, Mark::LeftAtOnce);
         held.releasing = true;
         held.forgotten = false;
-        scene.checkers.beliefs.on_stopped(ZONE, fence);
+        scene.checkers.beliefs.on_abandoned(ZONE, fence);
         scene
             .checkers
             .history
-            .on_release_asked(scene.now, ZONE, fence);
+            .on_release_requested(scene.now, ZONE, fence);
         let parts = held.parts.clone();
         for part in parts.iter() {
             let calls = &mut scene.checkers.calls;
             calls.on_release(self.index, &part.key, scene.now, fence);
         }
-        let name = self.name();
+        let name = self.next_identity();
         let (doing, ask) = match proof.key.kind() {
-            KeyKind::Channel => (OpKind::Release { fence }, self.reporting(proof, draining)),
-            _ => self.giving((fence, &parts), proof, all),
+            KeyKind::Channel => (
+                OpKind::Release { fence },
+                self.report_request(proof, draining),
+            ),
+            _ => self.release_or_transfer((fence, &parts), proof, all),
         };
-        self.start(doing, name, ask, scene);
+        self.start_operation(doing, name, ask, scene);
     }
 
-    pub(super) fn start(
+    pub(super) fn start_operation(
         &mut self,
         doing: OpKind,
         client: Named,
         ask: ClientRequest,
         scene: &mut ClientContext<'_>,
     ) {
-        self.asks_first(&doing, &ask, scene);
-        let id = self.number();
-        let first_sent = self.local(scene.now);
+        self.maybe_dry_run(&doing, &ask, scene);
+        let id = self.next_number();
+        let first_sent = self.local_time(scene.now);
         let principal = match &ask {
             ClientRequest::Admin(_) => Principal::Local,
             _ => self.principal,
@@ -544,22 +551,22 @@ impl Client {
             left: false,
         };
         self.ops.insert(id, op);
-        self.send(id, scene);
+        self.send_attempt(id, scene);
         if client != Named::None && self.rand.chance(self.knobs.duplicate_ppm) {
             scene.marks.hit(Mark::ClientDuplicate);
             self.home = self.rand.index(scene.servers);
-            self.send(id, scene);
+            self.send_attempt(id, scene);
         }
     }
 
-    pub(super) fn send(&mut self, id: u64, scene: &mut ClientContext<'_>) {
-        let request = self.number();
+    pub(super) fn send_attempt(&mut self, id: u64, scene: &mut ClientContext<'_>) {
+        let request = self.next_number();
         let tag = Tag {
             conn: self.conn(),
             request,
         };
         let (server, patience) = (self.home, self.rand.exponential(self.knobs.patience));
-        let Some(timing) = self.ops.get(&id).map(|op| self.timing(op)) else {
+        let Some(timing) = self.ops.get(&id).map(|op| self.attempt_timing(op)) else {
             return;
         };
         let Some(op) = self.ops.get_mut(&id) else {
@@ -569,7 +576,7 @@ impl Client {
         let waits = op.ticket.is_some();
         let pause = self.knobs.patience / 2 + patience * if waits { 4 } else { 1 };
         // Retries are spread, because a small queue would refuse the same ones each time.
-        let most = PATIENCE_MAX - self.rand.range(0, PATIENCE_MAX / 2);
+        let most = TIMEOUT_MAX - self.rand.range(0, TIMEOUT_MAX / 2);
         let pause = pause.min(most);
         let attempts = op.sent;
         op.request.timing = timing;
@@ -592,7 +599,7 @@ impl Client {
             },
         );
         if self.rand.chance(self.knobs.hang_up_ppm) {
-            self.hang_up_soon(request, pause, scene);
+            self.schedule_disconnect(request, pause, scene);
         }
     }
 
@@ -611,7 +618,7 @@ impl Client {
         self.home = self.rand.index(scene.servers);
         if named || read {
             scene.marks.hit(Mark::ClientRetry);
-            self.send(id, scene);
+            self.send_attempt(id, scene);
             let attempts = self.attempts.values().filter(|attempt| attempt.op == id);
             let asked: BTreeSet<usize> = attempts.map(|attempt| attempt.server).collect();
             let is_everywhere = scene.servers > 1 && asked.len() == scene.servers;
@@ -620,6 +627,6 @@ impl Client {
         }
         // A request without a name can't be retried. The client disconnects, and never learns the
         // result.
-        self.forget(id, scene);
+        self.abandon_operation(id, scene);
     }
 }

@@ -10,7 +10,7 @@ use tenure_core::protocol::command::RetryIdentity as Named;
 impl Client {
     /// The timing of the next attempt. Two clients in three date their requests, as Tenure's own do.
     /// The others are like programs that send plain HTTP.
-    pub(super) fn timing(&self, op: &Op) -> RequestTiming {
+    pub(super) fn attempt_timing(&self, op: &Op) -> RequestTiming {
         let is_dated = self.index % 3 != 1 && op.request.client != Named::None;
         let follows = match op.doing {
             OpKind::Renew { fence } => {
@@ -28,7 +28,12 @@ impl Client {
 
     /// An attempt was refused because its date was too old. The client repeats it at once, if the
     /// server has told it a newer one.
-    pub(super) fn on_late(&mut self, id: u64, slot: Slot, scene: &mut ClientContext<'_>) {
+    pub(super) fn on_refused_as_late(
+        &mut self,
+        id: u64,
+        slot: Slot,
+        scene: &mut ClientContext<'_>,
+    ) {
         scene.marks.hit(Mark::AnsweredLate);
         self.last_slot = self.last_slot.max(slot);
         let named = self
@@ -36,7 +41,7 @@ impl Client {
             .get(&id)
             .and_then(|op| op.request.timing.sent_after);
         if named.is_some_and(|named| named < self.last_slot) {
-            self.send(id, scene);
+            self.send_attempt(id, scene);
         }
     }
 }

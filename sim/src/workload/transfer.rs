@@ -12,7 +12,7 @@ const WAITING_SEEN_MAX: usize = 8;
 
 impl Client {
     /// Remembers the last waiter of a lock, because a transfer to it passes all others.
-    pub(super) fn note_waiting(&mut self, view: &LockView) {
+    pub(super) fn remember_last_waiter(&mut self, view: &LockView) {
         self.waiting.retain(|(key, _)| *key != view.key);
         if let Some(last) = view.waiters.last()
             && self.waiting.len() < WAITING_SEEN_MAX
@@ -22,7 +22,7 @@ impl Client {
     }
 
     /// A known waiter for one of these locks. It is tried only once.
-    fn next_for(&mut self, parts: &LockSet) -> Option<TicketId> {
+    fn take_known_waiter(&mut self, parts: &LockSet) -> Option<TicketId> {
         let mut waiting = self.waiting.iter();
         let at = waiting.position(|(key, _)| parts.of(key).is_some())?;
         Some(self.waiting.swap_remove(at).1)
@@ -30,13 +30,13 @@ impl Client {
 
     /// The request by which the client gives up a lock. A transfer of a grant that was entered
     /// several times is refused.
-    pub(super) fn giving(
+    pub(super) fn release_or_transfer(
         &mut self,
         (fence, parts): (Fence, &LockSet),
         proof: Proof,
         all: bool,
     ) -> (OpKind, ClientRequest) {
-        match self.next_for(parts) {
+        match self.take_known_waiter(parts) {
             Some(to) => (
                 OpKind::Transfer { fence },
                 ClientRequest::Transfer { proof, to },
@@ -49,11 +49,11 @@ impl Client {
     }
 
     /// The transfer was refused: the client releases the lock.
-    pub(super) fn not_transferred(&mut self, fence: Fence, scene: &mut ClientContext<'_>) {
+    pub(super) fn on_transfer_refused(&mut self, fence: Fence, scene: &mut ClientContext<'_>) {
         let mut held = self.held.iter_mut();
         if let Some(held) = held.find(|held| held.fence == fence) {
             held.releasing = false;
-            self.let_go(fence, scene);
+            self.release(fence, scene);
         }
     }
 }

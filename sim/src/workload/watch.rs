@@ -17,12 +17,12 @@ const WAIT_MS: u64 = 300;
 impl Client {
     /// Reads the lock history from the end of the last answer on, whichever server gave it: for all
     /// locks or for one, and with or without waiting. Nothing is drawn for that, as for all reads.
-    pub(super) fn watch(&mut self, key: Key, scene: &mut ClientContext<'_>) {
+    pub(super) fn read_history(&mut self, key: Key, scene: &mut ClientContext<'_>) {
         if self.looks / 3 % 4 == 3
             && let Some((_, ticket)) = self.waiting.last()
         {
             let ask = ClientRequest::Read(Query::Position { ticket: *ticket });
-            return self.start(OpKind::Place, Named::None, ask, scene);
+            return self.start_operation(OpKind::Place, Named::None, ask, scene);
         }
         let of = if self.looks.is_multiple_of(2) {
             let (prefix, selector) = (Bytes::new(), None);
@@ -40,11 +40,11 @@ impl Client {
                 wait_ms: WAIT_MS,
             }),
         };
-        self.start(OpKind::Watch(query), Named::None, ask, scene);
+        self.start_operation(OpKind::Watch(query), Named::None, ask, scene);
     }
 
     /// A server told the position of a waiting claim.
-    pub(super) fn placed(
+    pub(super) fn on_position(
         &mut self,
         op: u64,
         place: Option<&PositionView>,
@@ -61,12 +61,17 @@ impl Client {
                 || format!("{place:?}"),
             );
         }
-        self.finish(op, scene);
+        self.finish_operation(op, scene);
     }
 
     /// A server told events of locks.
-    pub(super) fn heard(&mut self, op: u64, page: &EventPage, scene: &mut ClientContext<'_>) {
-        let Some(op) = self.finish(op, scene) else {
+    pub(super) fn on_event_page(
+        &mut self,
+        op: u64,
+        page: &EventPage,
+        scene: &mut ClientContext<'_>,
+    ) {
+        let Some(op) = self.finish_operation(op, scene) else {
             return;
         };
         let OpKind::Watch(query) = op.doing else {
@@ -78,7 +83,9 @@ impl Client {
         let is_over = !told && matches!(op.request.ask, ClientRequest::Watch(_));
         scene.marks.sometimes(is_over, Mark::NothingHappened);
         let checkers = &mut *scene.checkers;
-        checkers.history.on_past(&query, page, &mut checkers.errors);
+        checkers
+            .history
+            .check_event_page(&query, page, &mut checkers.errors);
         // After an answer about one lock, the client goes on from the last answer about all locks.
         if matches!(query.of, Scope::Locks { .. }) {
             self.heard = self.heard.max(page.upto);

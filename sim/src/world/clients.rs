@@ -28,11 +28,11 @@ impl World {
         };
         act(&mut self.clients[client], &mut scene);
         for wish in acts {
-            self.do_act(client, wish);
+            self.handle_client_action(client, wish);
         }
     }
 
-    fn do_act(&mut self, client: usize, act: ClientAction) {
+    fn handle_client_action(&mut self, client: usize, act: ClientAction) {
         let travel = 30_000 + self.wire.exponential(self.net.knobs().delay_mean);
         match act {
             ClientAction::Ask {
@@ -40,8 +40,8 @@ impl World {
                 tag,
                 mut request,
             } => {
-                let (server, sent) = (self.reachable(server), self.now);
-                let (at, gone_at) = self.arrival(server, &mut request, sent + travel);
+                let (server, sent) = (self.reachable_server(server), self.now);
+                let (at, gone_at) = self.request_arrival(server, &mut request, sent + travel);
                 self.asked.insert(tag, (server, gone_at));
                 self.queue.push(
                     at,
@@ -59,11 +59,11 @@ impl World {
                 self.queue.push(at, Event::Gone { server, tag });
             }
             ClientAction::Close { server, conn } => {
-                let at = (self.now + travel).max(self.holds.end(server) + 1);
+                let at = (self.now + travel).max(self.holds.delayed_until(server) + 1);
                 self.queue.push(at, Event::Closed { server, conn });
             }
             ClientAction::Wake { at, why } => {
-                let life = self.clients[client].life();
+                let life = self.clients[client].crash_count();
                 self.queue
                     .push(at.max(self.now + 1), Event::Client { client, life, why });
             }
@@ -82,31 +82,37 @@ impl World {
     }
 
     /// A request arrives at a server. It is lost if the server does not run.
-    pub(super) fn ask(&mut self, server: usize, tag: Tag, mut request: Request, sent: Nanos) {
+    pub(super) fn deliver_request(
+        &mut self,
+        server: usize,
+        tag: Tag,
+        mut request: Request,
+        sent: Nanos,
+    ) {
         if let Some(process) = self.servers[server].process_ref() {
             let place = (node_id(server), process.boot);
             let is_abandoned = self.now > sent + SECOND && !self.asked.contains_key(&tag);
             self.marks.sometimes(is_abandoned, Mark::AbandonedArrives);
-            self.checkers.open_requests.on_asked(process, tag);
+            self.checkers.open_requests.on_request(process, tag);
             let history = &mut self.checkers.history;
-            history.callers.on_asked(place, tag, &request);
+            history.callers.on_request(place, tag, &request);
             let has_waited_here = request.timing.arrived.is_some();
             let times = (sent, if has_waited_here { sent } else { self.now });
-            history.deadlines.on_asked(place, &request, times);
+            history.deadlines.on_request(place, &request, times);
             if !has_waited_here {
                 request.timing.arrived = Some(self.servers[server].clock.read(self.now));
             }
-            self.tell(server, Input::request(tag, request));
+            self.push_input(server, Input::request(tag, request));
         }
     }
 
     /// In the liveness phase clients find a healthy server.
-    fn reachable(&self, server: usize) -> usize {
-        let is_right = self.core.contains(&server) && self.takes_clients(server);
+    fn reachable_server(&self, server: usize) -> usize {
+        let is_right = self.core.contains(&server) && self.is_serving_clients(server);
         if self.phase == Phase::Safety || is_right {
             return server;
         }
-        let take = (0..self.servers.len()).filter(|index| self.takes_clients(*index));
+        let take = (0..self.servers.len()).filter(|index| self.is_serving_clients(*index));
         let take: Vec<usize> = take.collect();
         let whole = take.iter().filter(|index| self.core.contains(index));
         let whole: Vec<usize> = whole.copied().collect();
@@ -116,7 +122,7 @@ impl World {
     }
 
     /// The storage behind a lock accepts a write, unless it has seen a higher fence.
-    pub(super) fn store(&mut self, key: Key, fence: Fence) {
+    pub(super) fn write_with_fence(&mut self, key: Key, fence: Fence) {
         let seen = self.stores.entry(key).or_default();
         if fence < *seen {
             self.marks.hit(Mark::LateWriteRefused);

@@ -25,13 +25,13 @@ fn hello(from: usize, to: usize, boot: Boot) -> Hello {
     }
 }
 
-fn read(bytes: &[u8]) -> Result<Option<Frame>, FrameError> {
+fn decode_frame(bytes: &[u8]) -> Result<Option<Frame>, FrameError> {
     decode(&mut BytesMut::from(bytes))
 }
 
 impl World {
     /// The message as the receiver decodes it; none if it was damaged and refused.
-    pub(super) fn through_the_codec(
+    pub(super) fn encode_and_decode(
         &mut self,
         (from, to): (usize, usize),
         boot: Boot,
@@ -41,11 +41,11 @@ impl World {
         let header = hello.header();
         let bytes = encode_message(&header, &message).to_bytes();
         if self.wire.chance(self.plan.net.spoil_ppm) && self.phase == super::Phase::Safety {
-            self.spoil(&hello, &bytes, &message);
+            self.check_bad_frame_refused(&hello, &bytes, &message);
             return None;
         }
-        if let Ok(Some(frame)) = read(&bytes)
-            && hello.check(&frame.header).is_ok()
+        if let Ok(Some(frame)) = decode_frame(&bytes)
+            && hello.check_header(&frame.header).is_ok()
             && let FrameBody::Message(decoded) = frame.body
             && decoded == message
         {
@@ -54,15 +54,15 @@ impl World {
         let detail = format!("{message:?}");
         self.checkers
             .errors
-            .broken("the wire carries what was said", detail);
+            .record("the wire carries what was said", detail);
         Some(message)
     }
 
     /// Damages a frame, or sends one that does not belong to this connection. The receiver must
     /// refuse both.
-    fn spoil(&mut self, hello: &Hello, bytes: &Bytes, message: &Message) {
+    fn check_bad_frame_refused(&mut self, hello: &Hello, bytes: &Bytes, message: &Message) {
         let (spoiled, what) = if self.wire.chance(500_000) {
-            (self.spoiled_bytes(bytes), Mark::Garbage)
+            (self.corrupt_bytes(bytes), Mark::Garbage)
         } else {
             let header = self.foreign_header(hello.header());
             let foreign = encode_message(&header, message).to_bytes();
@@ -70,8 +70,8 @@ impl World {
         };
         self.marks.hit(what);
         // An incomplete frame only waits for more bytes, which do not come.
-        let believed = match read(&spoiled) {
-            Ok(Some(frame)) => hello.check(&frame.header).is_ok(),
+        let believed = match decode_frame(&spoiled) {
+            Ok(Some(frame)) => hello.check_header(&frame.header).is_ok(),
             Ok(None) | Err(_) => false,
         };
         self.checkers
@@ -83,7 +83,7 @@ impl World {
 
     /// A frame with a flipped bit, a part of a frame, a part followed by a whole frame, a wrong
     /// length, or random bytes.
-    fn spoiled_bytes(&mut self, bytes: &[u8]) -> Vec<u8> {
+    fn corrupt_bytes(&mut self, bytes: &[u8]) -> Vec<u8> {
         let mut spoiled = bytes.to_vec();
         let place = self.wire.index(spoiled.len());
         match self.wire.below(5) {
@@ -100,7 +100,7 @@ impl World {
             }
             _ => spoiled
                 .iter_mut()
-                .for_each(|byte| *byte = self.wire.any() as u8),
+                .for_each(|byte| *byte = self.wire.next_u64() as u8),
         }
         if spoiled.starts_with(bytes) {
             spoiled.clear(); // with nothing before it, the frame would be valid

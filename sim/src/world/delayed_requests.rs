@@ -3,7 +3,7 @@
 
 use super::World;
 use crate::Nanos;
-use crate::check::request_deadlines::counts_from_sending;
+use crate::check::request_deadlines::is_timed_from_sending;
 use crate::run::coverage::Mark;
 use crate::scenario::{Fault, MS, SECOND};
 use std::collections::BTreeMap;
@@ -35,7 +35,7 @@ pub(super) struct RequestDelays {
 
 impl RequestDelays {
     /// Until when the requests for a server are held back.
-    pub(super) fn end(&self, server: usize) -> Nanos {
+    pub(super) fn delayed_until(&self, server: usize) -> Nanos {
         let paused = (self.paused == Some(server)).then_some(self.long_end + READ_AFTER_PAUSE);
         self.ends.get(&server).copied().max(paused).unwrap_or(0)
     }
@@ -43,7 +43,7 @@ impl RequestDelays {
 
 impl World {
     /// Holds back the requests for a server, at most until the faults end.
-    pub(super) fn hold_back(&mut self, fault: Fault, server: usize) {
+    pub(super) fn delay_requests(&mut self, fault: Fault, server: usize) {
         let is_long = fault != Fault::HoldRequests;
         if is_long && self.now < self.holds.long_end {
             return;
@@ -63,20 +63,20 @@ impl World {
             self.marks.sometimes(is_whole, Mark::LongPause);
             self.pause(server, end - self.now);
         } else {
-            let end = end.max(self.holds.end(server));
+            let end = end.max(self.holds.delayed_until(server));
             self.holds.ends.insert(server, end);
         }
     }
 
     /// When a request reaches its server, and from when the server can learn that its client has
     /// disconnected. Without a hold the request arrives at `at`.
-    pub(super) fn arrival(
+    pub(super) fn request_arrival(
         &mut self,
         server: usize,
         request: &mut Request,
         at: Nanos,
     ) -> (Nanos, Nanos) {
-        let mut held = self.holds.end(server).saturating_sub(self.now);
+        let mut held = self.holds.delayed_until(server).saturating_sub(self.now);
         if self.holds.paused == Some(server) && self.now < self.holds.long_end {
             // A host reads its sockets in any order, so the node may hear the present time first.
             // The host notices its pause, and stamps the request with an earlier time.
@@ -88,7 +88,8 @@ impl World {
             return (at, at + 1);
         }
         let is_renewal = matches!(request.ask, ClientRequest::Renew { .. });
-        if matches!(request.client, Named::Key(_)) && !is_renewal && !counts_from_sending(request) {
+        if matches!(request.client, Named::Key(_)) && !is_renewal && !is_timed_from_sending(request)
+        {
             held = held.min(UNDATED_HOLD_MAX);
         }
         self.marks.sometimes(held > SECOND, Mark::RequestHeld);

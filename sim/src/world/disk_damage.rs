@@ -7,24 +7,24 @@ use crate::server::DataLoss;
 
 impl World {
     /// Copies a disk the first time, and replaces it by the copy the next time.
-    pub(super) fn set_back(&mut self, index: usize) {
+    pub(super) fn roll_back_disk(&mut self, index: usize) {
         let server = &mut self.servers[index];
         if server.process_ref().is_none() {
             return;
         }
         let Some(image) = server.image.take() else {
-            server.image = Some(server.disk.stored());
+            server.image = Some(server.disk.durable_copy());
             return;
         };
-        if self.harm(index, DataLoss::SetBack) {
+        if self.crash_for_data_loss(index, DataLoss::SetBack) {
             self.marks.hit(Mark::SetBack);
             self.servers[index].disk = image;
         }
     }
 
     /// Changes a bit of the stored data.
-    pub(super) fn damage(&mut self, index: usize) {
-        if self.harm(index, DataLoss::Damaged) {
+    pub(super) fn corrupt_disk(&mut self, index: usize) {
+        if self.crash_for_data_loss(index, DataLoss::Damaged) {
             let disk = &mut self.servers[index].disk;
             let is_changed = disk.flip_a_bit(&mut self.nemesis);
             self.marks.sometimes(is_changed, Mark::Damaged);
@@ -33,25 +33,25 @@ impl World {
 
     /// Crashes a server whose disk changes, if the others are a majority without it, now and later.
     /// Returns whether it did.
-    fn harm(&mut self, index: usize, how: DataLoss) -> bool {
-        if !self.can_spare_the_disk_of(index) || !self.others_have_all(index) {
+    fn crash_for_data_loss(&mut self, index: usize, how: DataLoss) -> bool {
+        if !self.can_lose_disk(index) || !self.is_covered_by_others(index) {
             return false;
         }
         self.crash(index, Mark::Crash);
         self.servers[index].door.lost = Some(how);
-        self.checkers.promises[index].lose();
+        self.checkers.promises[index].on_disk_lost();
         true
     }
 
     /// Whether each other voter has durably everything that this one accepted and promised.
     /// Otherwise a majority could need this server, and no rule protects against its loss of data.
-    fn others_have_all(&self, index: usize) -> bool {
+    fn is_covered_by_others(&self, index: usize) -> bool {
         let has = |voter: usize| {
             let view = self.servers[voter].process_ref()?.node.view();
-            let is_stored = self.checkers.promises[voter].holds(view.accepted);
+            let is_stored = self.checkers.promises[voter].has_slot(view.accepted);
             is_stored.then_some((view.promised, view.accepted))
         };
-        let others: Vec<_> = self.others(index).into_iter().map(has).collect();
+        let others: Vec<_> = self.other_voters(index).into_iter().map(has).collect();
         let own = self.servers[index].process_ref();
         let own = own.map(|process| process.node.view());
         let is_equal = others.windows(2).all(|two| two[0] == two[1]);
@@ -63,7 +63,7 @@ impl World {
     }
 
     /// Whether a server lost only a part of its data.
-    pub(super) fn has_a_past(&self, index: usize) -> bool {
+    pub(super) fn has_partial_data(&self, index: usize) -> bool {
         matches!(
             self.servers[index].door.lost,
             Some(DataLoss::SetBack | DataLoss::Damaged)

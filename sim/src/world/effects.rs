@@ -63,23 +63,23 @@ impl World {
         process.run_at = None;
         if process.busy_until > now {
             let at = process.busy_until;
-            self.schedule(index, at);
+            self.schedule_round(index, at);
             return;
         }
-        let late = server.ticks_late(now);
+        let late = server.tick_lateness(now);
         let is_starved = late > ELECTION_TIMEOUT.as_nanos() as crate::Nanos;
         self.marks.sometimes(is_starved, Mark::ClockStarved);
-        let outputs = server.round(now);
+        let outputs = server.run_round(now);
         let is_costly = server.is_working(now + MS);
         self.marks.sometimes(is_costly, Mark::CostlyRound);
         self.rounds += 1;
         let audit = self.rounds.is_multiple_of(AUDIT_EVERY);
-        self.watch(index, &outputs, audit);
+        self.observe_round(index, &outputs, audit);
         self.trace_round(index, &outputs);
         if self.checkers.errors.first().is_some() {
             return;
         }
-        self.do_outputs(index, outputs);
+        self.handle_outputs(index, outputs);
         if self.servers[index].start == start {
             self.begin_sync(index);
             self.reschedule(index);
@@ -88,18 +88,18 @@ impl World {
 
     pub(super) fn reschedule(&mut self, index: usize) {
         if let Some(at) = self.servers[index].next_run(self.now) {
-            self.schedule(index, at);
+            self.schedule_round(index, at);
         }
     }
 
-    fn do_outputs(&mut self, index: usize, outputs: Vec<Output>) {
+    fn handle_outputs(&mut self, index: usize, outputs: Vec<Output>) {
         let start = self.servers[index].start;
-        for output in self.in_some_order(outputs) {
-            if self.effect(index) {
+        for output in self.shuffle_outputs(outputs) {
+            if self.crashes_before_effect(index) {
                 self.marks.hit(Mark::CrashBetweenOutputs);
                 return;
             }
-            self.do_output(index, output);
+            self.handle_output(index, output);
             if self.servers[index].start != start {
                 return;
             }
@@ -107,7 +107,7 @@ impl World {
     }
 
     /// Mixes the outputs, but keeps the order for each destination.
-    fn in_some_order(&mut self, outputs: Vec<Output>) -> Vec<Output> {
+    fn shuffle_outputs(&mut self, outputs: Vec<Output>) -> Vec<Output> {
         if !self.plan.host.shuffle || outputs.len() < 2 {
             // The real host carries out messages and answers first.
             let (words, rest): (Vec<_>, Vec<_>) = outputs
@@ -135,7 +135,7 @@ impl World {
     }
 
     /// Counts an effect of a server. Returns whether the server crashes before it.
-    fn effect(&mut self, index: usize) -> bool {
+    fn crashes_before_effect(&mut self, index: usize) -> bool {
         let server = &mut self.servers[index];
         let Some(left) = server.crash_in else {
             return false;
@@ -148,7 +148,7 @@ impl World {
         true
     }
 
-    fn do_output(&mut self, index: usize, output: Output) {
+    fn handle_output(&mut self, index: usize, output: Output) {
         match output {
             Output::Send { to, message } => self.send(index, index_of(to), message),
             Output::Reply { tag, reply } => {
@@ -177,10 +177,10 @@ impl World {
                     (ballot, membership),
                     &mut self.marks,
                 );
-                self.expect_disk(index, begun);
+                self.schedule_disk_op(index, begun);
             }
             Output::Load { from, upto } => {
-                let entries = self.servers[index].load(from, upto);
+                let entries = self.servers[index].load_entries(from, upto);
                 self.marks.sometimes(!entries.is_empty(), Mark::Loaded);
                 let mut slot = from;
                 for entry in &entries {
@@ -190,48 +190,52 @@ impl World {
                     slot = slot.next();
                 }
                 let begun = self.servers[index].delay_load(self.now, from, entries);
-                self.expect_disk(index, begun);
+                self.schedule_disk_op(index, begun);
             }
             Output::SnapshotChunk { .. }
             | Output::SnapshotAbandoned
             | Output::SnapshotDone { .. }
             | Output::Truncate { .. }
-            | Output::LoadChunk { .. } => self.do_snapshot(index, output),
+            | Output::LoadChunk { .. } => self.handle_snapshot_output(index, output),
             Output::StoreLevel { .. } => {
                 unreachable!("a simulated cluster begins at the latest level")
             }
             Output::Retire(_) => {}
-            Output::Configured { config } => self.configured(index, *config),
-            Output::Event(note) => self.do_note(index, &note),
+            Output::Configured { config } => self.on_config_changed(index, *config),
+            Output::Event(note) => self.on_operator_event(index, &note),
             Output::Halt {
                 reason: HaltReason::Removed { .. },
-            } => self.removed(index),
+            } => self.on_removed(index),
             Output::Halt {
                 reason: HaltReason::Role { .. },
-            } => self.role_changed(index),
+            } => self.on_role_changed(index),
             Output::Halt { reason } => {
                 let detail = format!("server {}: {reason}", index + 1);
-                self.checkers.errors.broken("no server halts", detail);
+                self.checkers.errors.record("no server halts", detail);
             }
         }
     }
 
     /// Checks a server's report that an operator took or revoked a grant, or ended a session.
-    fn judge_taken(&mut self, index: usize, note: &OperatorEvent, is_so: bool) {
+    fn check_forced_report(&mut self, index: usize, note: &OperatorEvent, is_so: bool) {
         let errors = &mut self.checkers.errors;
         errors.check(is_so, "servers tell of what was taken", || {
             format!("server {} says {note:?}", index + 1)
         });
     }
 
-    fn do_note(&mut self, index: usize, note: &OperatorEvent) {
+    fn on_operator_event(&mut self, index: usize, note: &OperatorEvent) {
         match note {
             OperatorEvent::Leading { .. } => {
                 self.marks.hit(Mark::Election);
                 let promoted = matches!(self.servers[index].kept, Some((StateScope::Witness, _)));
                 self.marks.sometimes(promoted, Mark::PromotedLeads);
-                self.has_leader(index, true);
-                let drains = self.checkers.history.shared().drains(node_id(index));
+                self.on_leader_status(index, true);
+                let drains = self
+                    .checkers
+                    .history
+                    .shared_config()
+                    .is_draining(node_id(index));
                 self.marks.sometimes(drains, Mark::LeadsDrained);
             }
             OperatorEvent::Epoch { membership } => {
@@ -264,21 +268,25 @@ impl World {
                 });
             }
             OperatorEvent::Forced { fence, .. } => {
-                self.judge_taken(index, note, self.checkers.beliefs.is_taken(ZONE, *fence));
+                self.check_forced_report(
+                    index,
+                    note,
+                    self.checkers.beliefs.is_forced(ZONE, *fence),
+                );
             }
             OperatorEvent::Revoked { fence, .. } => {
-                let is_so = self.checkers.history.is_wanted_back(ZONE, *fence);
-                self.judge_taken(index, note, is_so);
+                let is_so = self.checkers.history.is_revoked(ZONE, *fence);
+                self.check_forced_report(index, note, is_so);
             }
             OperatorEvent::Killed { session, .. } => {
-                self.judge_taken(index, note, self.checkers.history.is_killed(*session));
+                self.check_forced_report(index, note, self.checkers.history.is_killed(*session));
             }
-            OperatorEvent::Following { leader } => self.has_leader(index, leader.is_some()),
-            OperatorEvent::Fetching { id, .. } => self.fetch_began(index, *id),
-            OperatorEvent::Installed { id, .. } => self.fetch_ended(index, *id, true),
-            OperatorEvent::SnapshotFailed { id, .. } => self.fetch_ended(index, *id, false),
+            OperatorEvent::Following { leader } => self.on_leader_status(index, leader.is_some()),
+            OperatorEvent::Fetching { id, .. } => self.on_fetch_started(index, *id),
+            OperatorEvent::Installed { id, .. } => self.on_fetch_ended(index, *id, true),
+            OperatorEvent::SnapshotFailed { id, .. } => self.on_fetch_ended(index, *id, false),
             OperatorEvent::BadSnapshot { id, .. } => {
-                self.fetch_ended(index, *id, false);
+                self.on_fetch_ended(index, *id, false);
                 self.marks.hit(Mark::BadSnapshot);
                 let is_forged = self.plan.net.corrupt_ppm > 0;
                 self.checkers
@@ -288,7 +296,7 @@ impl World {
                     });
             }
             OperatorEvent::Reverted { peer, .. } => {
-                let is_so = self.has_a_past(index_of(*peer));
+                let is_so = self.has_partial_data(index_of(*peer));
                 self.marks.sometimes(is_so, Mark::RevertNoticed);
                 let errors = &mut self.checkers.errors;
                 errors.check(is_so, "no disk goes back", || {
@@ -303,17 +311,17 @@ impl World {
         if let Some(process) = server.process_ref()
             && self.plan.bad_clock != Some(index)
         {
-            let shared = process.node.view().machine.shared();
-            let giver = (index, server.start, shared.mark().change);
+            let shared = process.node.view().machine.shared_config();
+            let giver = (index, server.start, shared.version().change);
             let Checkers { places, errors, .. } = &mut self.checkers;
             places.on_relocated(giver, to, errors);
         }
     }
 
-    fn has_leader(&mut self, index: usize, has_one: bool) {
+    fn on_leader_status(&mut self, index: usize, has_one: bool) {
         let now = self.now;
-        let leads = self.servers[index].leads();
-        self.bend_voter(index, leads);
+        let leads = self.servers[index].is_leader();
+        self.skew_follower_clock(index, leads);
         if let Some(process) = self.servers[index].process() {
             let since = process.leaderless_since.unwrap_or(now);
             let is_long = has_one && now - since > 60 * SECOND;
@@ -322,7 +330,11 @@ impl World {
         }
     }
 
-    pub(super) fn expect_disk(&mut self, index: usize, begun: Option<(crate::Nanos, DiskDone)>) {
+    pub(super) fn schedule_disk_op(
+        &mut self,
+        index: usize,
+        begun: Option<(crate::Nanos, DiskDone)>,
+    ) {
         if let Some((at, done)) = begun {
             let start = self.servers[index].start;
             self.queue.push(
@@ -338,15 +350,15 @@ impl World {
 
     fn begin_sync(&mut self, index: usize) {
         let begun = self.servers[index].begin_sync(self.now, &mut self.marks);
-        if begun.is_some() && self.effect(index) {
+        if begun.is_some() && self.crashes_before_effect(index) {
             self.marks.hit(Mark::CrashBeforeSync);
             return;
         }
-        self.expect_disk(index, begun);
+        self.schedule_disk_op(index, begun);
     }
 
     /// An operation on a server's disk is done.
-    pub(super) fn disk_done(&mut self, index: usize, done: DiskDone) {
+    pub(super) fn on_disk_done(&mut self, index: usize, done: DiskDone) {
         if done == DiskDone::Snapshot {
             // Crashes at this moment are rare, so a planned one comes now: before the name exists,
             // or before it is synced.
@@ -355,7 +367,7 @@ impl World {
             let near = &mut self.servers[index].crash_in;
             *near = near.map(|_| 0).or(now.then_some(0));
         }
-        if self.effect(index) {
+        if self.crashes_before_effect(index) {
             self.marks.hit(Mark::CrashInSync);
             return;
         }
@@ -364,20 +376,20 @@ impl World {
             self.crash(index, Mark::SyncError);
             return;
         }
-        let was_opening = self.servers[index].is_opening();
+        let was_opening = self.servers[index].is_booting();
         let begun =
-            self.servers[index].disk_done(self.now, done, &mut self.checkers, &mut self.marks);
-        self.expect_disk(index, begun);
-        self.checkers.advance(&mut self.marks);
+            self.servers[index].on_disk_done(self.now, done, &mut self.checkers, &mut self.marks);
+        self.schedule_disk_op(index, begun);
+        self.checkers.apply_chosen(&mut self.marks);
         if was_opening && self.servers[index].process_ref().is_some() {
             self.trace(index, "serves");
             self.checkers.open_requests.on_started(node_id(index));
-            self.loop_again(index);
-            self.schedule(index, self.now);
+            self.continue_crash_loop(index);
+            self.schedule_round(index, self.now);
             for peer in 0..self.servers.len() {
                 if peer != index && self.servers[peer].process_ref().is_some() {
-                    self.hint(index, peer, true);
-                    self.hint(peer, index, true);
+                    self.notify_link_state(index, peer, true);
+                    self.notify_link_state(peer, index, true);
                 }
             }
         }
@@ -386,11 +398,11 @@ impl World {
 
     fn send(&mut self, from: usize, to: usize, message: Message) {
         let (from_boot, to_start) = (self.servers[from].boot(), self.servers[to].start);
-        if self.servers[to].process_ref().is_none() || !self.have_met(from, to) {
+        if self.servers[to].process_ref().is_none() || !self.ensure_handshake(from, to) {
             return;
         }
         let message = if self.plan.net.codec {
-            let Some(message) = self.through_the_codec((from, to), from_boot, message) else {
+            let Some(message) = self.encode_and_decode((from, to), from_boot, message) else {
                 return;
             };
             message
@@ -411,7 +423,7 @@ impl World {
     }
 
     /// A frame arrives, unless its receiver has restarted since it was sent.
-    pub(super) fn arrive(&mut self, frame: Frame) {
+    pub(super) fn on_frame_arrived(&mut self, frame: Frame) {
         if self.servers[frame.to].start != frame.to_start {
             return;
         }
@@ -429,7 +441,7 @@ impl World {
         if let (Message::Pong { .. }, Some(process)) = (&message, self.servers[to].process_ref()) {
             self.checkers.open_requests.on_pong(process, from);
         }
-        self.tell(
+        self.push_input(
             to,
             Input::Peer {
                 from,

@@ -91,42 +91,42 @@ impl PatternState {
     /// Draws the next pattern. Each one comes once before any is repeated.
     fn draw(&mut self, servers: usize) -> FailurePattern {
         if self.deck.is_empty() {
-            self.deck = FailurePattern::deck(&mut self.rand, servers);
+            self.deck = FailurePattern::all_shuffled(&mut self.rand, servers);
         }
         self.deck.pop().unwrap_or(FailurePattern::Whole)
     }
 }
 
 impl World {
-    pub(super) fn plan_graph(&mut self, after: Nanos, step: PatternStep) {
+    pub(super) fn schedule_pattern_step(&mut self, after: Nanos, step: PatternStep) {
         let number = self.graphs.number;
         self.queue
             .push(self.now + after, Event::Graph { number, step });
     }
 
-    pub(super) fn graph(&mut self, number: u64, step: PatternStep) {
+    pub(super) fn on_pattern_step(&mut self, number: u64, step: PatternStep) {
         if self.graphs.number != number || self.phase != super::Phase::Safety {
             return;
         }
         match step {
-            PatternStep::Mend => self.mend_graph(),
-            PatternStep::Set => self.set_graph(),
-            PatternStep::Bound => self.judge_bound(),
-            PatternStep::Look => self.judge_reign(),
-            PatternStep::Flap => self.flap(),
+            PatternStep::Mend => self.end_pattern(),
+            PatternStep::Set => self.begin_pattern(),
+            PatternStep::Bound => self.check_recovery_bound(),
+            PatternStep::Look => self.check_leader_stays(),
+            PatternStep::Flap => self.flap_link(),
             PatternStep::Shun => self.cut_both(self.graphs.leader, self.graphs.subject),
         }
     }
 
-    fn mend_graph(&mut self) {
+    fn end_pattern(&mut self) {
         self.graphs.number += 1;
         self.graphs.reign = None;
         self.graphs.flapping = None;
-        self.mend();
+        self.repair_links();
         for index in 0..self.servers.len() {
-            self.servers[index].mend_disk();
+            self.servers[index].repair_disk();
             let space = DiskSpace::Enough;
-            self.order(index, Input::Space { space });
+            self.push_input_if_running(index, Input::Space { space });
             self.queue
                 .push(self.now + MS, Event::PowerOn { server: index });
         }
@@ -145,14 +145,17 @@ impl World {
             let hub = self.graphs.subject;
             self.isolate(hub);
         }
-        self.plan_graph(WHOLE, PatternStep::Set);
+        self.schedule_pattern_step(WHOLE, PatternStep::Set);
     }
 
     /// Sometimes makes the quorum-only server a full voter, or quorum-only again.
     fn change_arbiter(&mut self, arbiter: usize) {
         let node = node_id(arbiter);
-        let shared = self.checkers.history.shared().clone();
-        let Some((leader, _)) = self.ruler().filter(|_| self.graphs.rand.chance(500_000)) else {
+        let shared = self.checkers.history.shared_config().clone();
+        let Some((leader, _)) = self
+            .highest_leader()
+            .filter(|_| self.graphs.rand.chance(500_000))
+        else {
             return;
         };
         let is = shared
@@ -164,26 +167,26 @@ impl World {
         };
         self.marks.hit(Mark::ArbiterChanges);
         let change = Change::Role { node, role };
-        self.ask_for(leader, &shared, change);
+        self.request_change(leader, &shared, change);
     }
 
-    fn set_graph(&mut self) {
+    fn begin_pattern(&mut self) {
         let graph = self.graphs.graph;
-        let leader = self.ruler().map(|(index, _)| index);
+        let leader = self.highest_leader().map(|(index, _)| index);
         let leader = leader.unwrap_or_else(|| self.graphs.rand.index(self.servers.len()));
         self.graphs.elections = self.marks.count(Mark::Election);
-        self.graphs.chosen = self.checkers.votes.contiguous();
+        self.graphs.chosen = self.checkers.votes.chosen_through();
         self.graphs.leader = leader;
-        self.apply_graph(graph, leader);
-        self.marks.hit(graph.mark());
+        self.apply_pattern(graph, leader);
+        self.marks.hit(graph.coverage_mark());
         self.trace(leader, &format!("graph {graph:?}"));
         if self.hub_exists() {
-            self.plan_graph(graph.bound(), PatternStep::Bound);
+            self.schedule_pattern_step(graph.recovery_bound(), PatternStep::Bound);
         }
-        self.plan_graph(graph.bound() + STAYS, PatternStep::Mend);
+        self.schedule_pattern_step(graph.recovery_bound() + STAYS, PatternStep::Mend);
     }
 
-    fn apply_graph(&mut self, graph: FailurePattern, leader: usize) {
+    fn apply_pattern(&mut self, graph: FailurePattern, leader: usize) {
         let servers = self.servers.len();
         let mut order: Vec<usize> = (0..servers).collect();
         self.graphs.rand.shuffle(&mut order);
@@ -194,7 +197,7 @@ impl World {
             FailurePattern::Triangle => self.cut_both(any, order[1]),
             FailurePattern::QuorumLoss => self.keep_links(|a, b| a == other || b == other),
             FailurePattern::Constrained => {
-                self.mend();
+                self.repair_links();
                 let hub = self.graphs.subject;
                 self.keep_links(|a, b| (a == hub || b == hub) && a != leader && b != leader);
             }
@@ -209,7 +212,7 @@ impl World {
                     high < 3 || (low, high) == (1, 3) || (low, high) == (2, 4)
                 });
             }
-            FailurePattern::Random => self.cut_some(),
+            FailurePattern::Random => self.cut_random_links(),
             FailurePattern::Mute | FailurePattern::Deaf => {
                 let one = if self.graphs.rand.chance(500_000) {
                     leader
@@ -228,12 +231,12 @@ impl World {
             FailurePattern::OneWay => self.net.cut(any, order[1], true),
             FailurePattern::Flapping => {
                 self.graphs.flapping = Some((any, order[1], false));
-                self.plan_graph(MS, PatternStep::Flap);
+                self.schedule_pattern_step(MS, PatternStep::Flap);
             }
-            FailurePattern::Swizzle => self.swizzle(&order),
+            FailurePattern::Swizzle => self.swizzle_links(&order),
             FailurePattern::SiteLost => self.lose_site(),
             FailurePattern::Unelected | FailurePattern::Shunned => {
-                self.stand_in_vain(graph, leader, other)
+                self.start_failing_election(graph, leader, other)
             }
             FailurePattern::BlackHole
             | FailurePattern::SlowDisk
@@ -242,11 +245,11 @@ impl World {
             | FailurePattern::Asked
             | FailurePattern::Killed
             | FailurePattern::Stopped
-            | FailurePattern::CutOff => self.trouble_leader(graph, leader, other),
+            | FailurePattern::CutOff => self.inject_leader_fault(graph, leader, other),
         }
     }
 
-    fn trouble_leader(&mut self, graph: FailurePattern, leader: usize, other: usize) {
+    fn inject_leader_fault(&mut self, graph: FailurePattern, leader: usize, other: usize) {
         let servers = self.servers.len();
         match graph {
             FailurePattern::BlackHole => {
@@ -262,10 +265,10 @@ impl World {
                 self.servers[leader].slow_disk(times.max(100));
             }
             FailurePattern::HungDisk => {
-                let until = self.now + graph.bound() + STAYS;
+                let until = self.now + graph.recovery_bound() + STAYS;
                 self.servers[leader].hang_disk(until);
             }
-            FailurePattern::LowSpace => self.order(
+            FailurePattern::LowSpace => self.push_input_if_running(
                 leader,
                 Input::Space {
                     space: DiskSpace::Low,
@@ -274,15 +277,15 @@ impl World {
             FailurePattern::Asked => {
                 let asked = self.graphs.rand.index(servers);
                 let to = self.graphs.rand.chance(500_000).then(|| node_id(other));
-                self.order(asked, Input::HandOver { to });
+                self.push_input_if_running(asked, Input::HandOver { to });
             }
             FailurePattern::Killed => {
                 self.crash(leader, Mark::Crash);
                 for peer in (0..servers).filter(|peer| *peer != leader) {
-                    self.hint(peer, leader, false);
+                    self.notify_link_state(peer, leader, false);
                 }
             }
-            FailurePattern::Stopped => self.pause(leader, graph.bound() + STAYS),
+            FailurePattern::Stopped => self.pause(leader, graph.recovery_bound() + STAYS),
             FailurePattern::CutOff => self.keep_links(|a, b| a != leader && b != leader),
             FailurePattern::Whole
             | FailurePattern::Triangle
@@ -303,7 +306,7 @@ impl World {
     }
 
     /// A server is told to stand for election, but its prepares reach no peer, or one too few.
-    fn stand_in_vain(&mut self, graph: FailurePattern, leader: usize, candidate: usize) {
+    fn start_failing_election(&mut self, graph: FailurePattern, leader: usize, candidate: usize) {
         self.graphs.subject = candidate;
         let servers = self.servers.len();
         let asks_one = servers > 3 && self.graphs.rand.chance(500_000);
@@ -313,15 +316,16 @@ impl World {
         let asked = asks_one.then(|| others[self.graphs.rand.index(others.len())]);
         for peer in (0..servers).filter(|peer| Some(*peer) != asked) {
             self.net
-                .lose(candidate, peer, Some(LostMessageKind::Prepares));
+                .set_loss(candidate, peer, Some(LostMessageKind::Prepares));
         }
         for peer in asked.into_iter().chain([candidate]) {
-            self.net.lose(leader, peer, Some(LostMessageKind::Accepts));
+            self.net
+                .set_loss(leader, peer, Some(LostMessageKind::Accepts));
         }
         let to = Some(node_id(candidate));
-        self.order(leader, Input::HandOver { to });
+        self.push_input_if_running(leader, Input::HandOver { to });
         if graph == FailurePattern::Shunned {
-            self.plan_graph(100 * MS, PatternStep::Shun);
+            self.schedule_pattern_step(100 * MS, PatternStep::Shun);
         }
     }
 
@@ -337,7 +341,7 @@ impl World {
         for server in (0..servers).filter(|server| is_there(*server)) {
             self.crash(server, Mark::Crash);
             for peer in (0..servers).filter(|peer| !is_there(*peer)) {
-                self.hint(peer, server, false);
+                self.notify_link_state(peer, server, false);
             }
         }
     }
@@ -357,8 +361,8 @@ impl World {
         }
     }
 
-    fn swizzle(&mut self, order: &[usize]) {
-        let half = FailurePattern::Swizzle.bound() / 4;
+    fn swizzle_links(&mut self, order: &[usize]) {
+        let half = FailurePattern::Swizzle.recovery_bound() / 4;
         for (place, server) in order.iter().enumerate() {
             let until = self.now + half + self.graphs.rand.below(half);
             let until = until + place as u64 * MS;
@@ -368,7 +372,7 @@ impl World {
         }
     }
 
-    fn flap(&mut self) {
+    fn flap_link(&mut self) {
         let Some((a, b, cut)) = self.graphs.flapping else {
             return;
         };
@@ -376,19 +380,19 @@ impl World {
         self.net.cut(a, b, !cut);
         self.net.cut(b, a, !cut);
         for (one, other) in [(a, b), (b, a)] {
-            self.hint(one, other, cut);
+            self.notify_link_state(one, other, cut);
         }
         let after = self.graphs.rand.log_uniform(5 * MS, 400 * MS);
-        self.plan_graph(after, PatternStep::Flap);
+        self.schedule_pattern_step(after, PatternStep::Flap);
     }
 
-    fn works(&self, index: usize) -> bool {
+    fn is_responsive(&self, index: usize) -> bool {
         let process = self.servers[index].process_ref();
         process.is_some_and(|process| process.busy_until < self.now + 100 * MS)
     }
 
     /// Whether two servers are connected for as long as this pattern stays.
-    fn meet(&self, a: usize, b: usize) -> bool {
+    fn are_connected(&self, a: usize, b: usize) -> bool {
         let flapping = self.graphs.flapping;
         let flaps = flapping
             .is_some_and(|(one, other, _)| [one, other] == [a, b] || [one, other] == [b, a]);
@@ -397,9 +401,11 @@ impl World {
 
     /// Whether a server is connected to a majority, itself included.
     fn is_hub(&self, index: usize) -> bool {
-        let reaches = |peer: &usize| *peer == index || self.meet(index, *peer) && self.works(*peer);
+        let reaches = |peer: &usize| {
+            *peer == index || self.are_connected(index, *peer) && self.is_responsive(*peer)
+        };
         let reached = (0..self.servers.len()).filter(reaches).count();
-        self.works(index) && reached > self.servers.len() / 2
+        self.is_responsive(index) && reached > self.servers.len() / 2
     }
 
     fn hub_exists(&self) -> bool {
@@ -407,7 +413,7 @@ impl World {
     }
 
     /// The leader with the highest ballot, and that ballot.
-    fn ruler(&self) -> Option<(usize, Ballot)> {
+    fn highest_leader(&self) -> Option<(usize, Ballot)> {
         let leads = |index: usize| {
             let view = self.servers[index].process_ref()?.node.view();
             (view.role == "leader").then_some((index, view.ballot))
@@ -417,7 +423,7 @@ impl World {
     }
 
     /// Whether nothing waits for a decision, because clients only read.
-    fn no_command_waits(&self) -> bool {
+    fn is_log_idle(&self) -> bool {
         let mut processes = self
             .servers
             .iter()
@@ -425,18 +431,18 @@ impl World {
         processes.all(|process| process.node.view().waits_since.is_none())
     }
 
-    fn judge_bound(&mut self) {
+    fn check_recovery_bound(&mut self) {
         let graph = self.graphs.graph;
         let elections = self.marks.count(Mark::Election);
-        let chosen = self.checkers.votes.contiguous();
+        let chosen = self.checkers.votes.chosen_through();
         let under = self
             .checkers
             .votes
             .chosen(chosen)
             .map(|chosen| chosen.ballot);
-        let serves = chosen > self.graphs.chosen || self.no_command_waits();
-        let ruler = self.ruler().filter(|(index, ballot)| {
-            let moved = !graph.moves_the_leader() || *index != self.graphs.leader;
+        let serves = chosen > self.graphs.chosen || self.is_log_idle();
+        let ruler = self.highest_leader().filter(|(index, ballot)| {
+            let moved = !graph.needs_new_leader() || *index != self.graphs.leader;
             moved && self.is_hub(*index) && Some(*ballot) == under && serves
         });
         let taken = elections - self.graphs.elections;
@@ -445,7 +451,7 @@ impl World {
             ruler.is_some(),
             "a stable graph gets a leader that serves",
             || {
-                let bound = graph.bound() / MS;
+                let bound = graph.recovery_bound() / MS;
                 format!("{graph:?}: none after {bound} ms, {taken} elections")
             },
         );
@@ -460,13 +466,13 @@ impl World {
                 ballot,
                 elections,
             });
-            self.plan_graph(SECOND, PatternStep::Look);
+            self.schedule_pattern_step(SECOND, PatternStep::Look);
         }
     }
 
     /// A server that is connected to a majority learns of the leader, directly or from a neighbour,
     /// because two majorities overlap. A flapping link may delay that for a moment.
-    fn judge_hubs(&mut self) {
+    fn check_hubs_know_leader(&mut self) {
         let graph = self.graphs.graph;
         for index in 0..self.servers.len() {
             if !self.is_hub(index) {
@@ -493,14 +499,15 @@ impl World {
 
     /// Every request for the log is decided if its server is connected to the leader. A leader that
     /// only gets reads has nothing to decide.
-    fn judge_service(&mut self, leader: usize) {
+    fn check_requests_decided(&mut self, leader: usize) {
         let graph = self.graphs.graph;
         // The old leader can't send large frames, or can't promise the new leader anything.
         let is_troubled = matches!(graph, FailurePattern::BlackHole | FailurePattern::HungDisk);
         for index in 0..self.servers.len() {
-            let reaches = index == leader || self.meet(index, leader);
-            let reaches =
-                reaches && self.works(index) && !(is_troubled && index == self.graphs.leader);
+            let reaches = index == leader || self.are_connected(index, leader);
+            let reaches = reaches
+                && self.is_responsive(index)
+                && !(is_troubled && index == self.graphs.leader);
             let Some(process) = self.servers[index].process_ref().filter(|_| reaches) else {
                 continue;
             };
@@ -516,14 +523,14 @@ impl World {
         }
     }
 
-    fn judge_reign(&mut self) {
+    fn check_leader_stays(&mut self) {
         let graph = self.graphs.graph;
         let Some(reign) = self.graphs.reign else {
             return;
         };
         let elections = self.marks.count(Mark::Election) - reign.elections;
         let leads = self
-            .ruler()
+            .highest_leader()
             .is_some_and(|(_, ballot)| ballot == reign.ballot);
         let errors = &mut self.checkers.errors;
         errors.check(
@@ -531,8 +538,8 @@ impl World {
             "a stable graph keeps its leader",
             || format!("{graph:?}: {elections} more elections"),
         );
-        self.judge_hubs();
-        self.judge_service(reign.leader);
-        self.plan_graph(SECOND, PatternStep::Look);
+        self.check_hubs_know_leader();
+        self.check_requests_decided(reign.leader);
+        self.schedule_pattern_step(SECOND, PatternStep::Look);
     }
 }

@@ -18,9 +18,12 @@ impl World {
             return;
         }
         let history = &mut self.checkers.history;
-        let waiting = self.clients.iter().flat_map(|client| client.waits_for());
+        let waiting = self
+            .clients
+            .iter()
+            .flat_map(|client| client.awaited_locks());
         for (key, since) in waiting {
-            let free = history.free_for(ZONE, key, since);
+            let free = history.free_duration(ZONE, key, since);
             let errors = &mut self.checkers.errors;
             errors.check(
                 free <= SOON,
@@ -28,6 +31,6 @@ impl World {
                 || format!("{key:?} is free for {free:?}, and a client waits since {since}"),
             );
         }
-        history.judge_owners(&mut self.checkers.errors);
+        history.check_no_orphans(&mut self.checkers.errors);
     }
 }

@@ -17,10 +17,11 @@ const AGAIN: crate::Nanos = SECOND;
 impl World {
     /// Whether two processes have admitted each other. If they have not met yet, they do the
     /// handshake.
-    pub(super) fn have_met(&mut self, from: usize, to: usize) -> bool {
+    pub(super) fn ensure_handshake(&mut self, from: usize, to: usize) -> bool {
         let has_met = |world: &Self, index: usize, peer: usize| {
             let process = world.servers[index].process_ref();
-            process.is_some_and(|process| process.guests.have(peer, world.servers[peer].start))
+            process
+                .is_some_and(|process| process.guests.is_admitted(peer, world.servers[peer].start))
         };
         if has_met(self, from, to) && has_met(self, to, from) {
             return true;
@@ -31,22 +32,22 @@ impl World {
             };
             let hello = process.hello(host);
             if let Err(refusal) = self.servers[host].admit(&hello) {
-                self.refuse(guest, host, &refusal);
+                self.on_hello_refused(guest, host, &refusal);
                 return false;
             }
         }
-        self.knock_from_elsewhere(from, to);
+        self.connect_foreign_server(from, to);
         for (host, guest) in [(from, to), (to, from)] {
             let start = self.servers[guest].start;
             if let Some(process) = self.servers[host].process() {
-                process.guests.meet(guest, start);
+                process.guests.record_admitted(guest, start);
             }
             // Of two servers that lost their data directories, neither knows the other's old one;
             // but they are too few to serve. A peer notices that a disk returned to an older state
             // only if it has met the server since then.
-            let is_right = !self.servers[guest].is_lost()
-                || self.servers[host].is_lost()
-                || self.has_a_past(guest);
+            let is_right = !self.servers[guest].has_lost_data()
+                || self.servers[host].has_lost_data()
+                || self.has_partial_data(guest);
             let errors = &mut self.checkers.errors;
             errors.check(is_right, "no server admits one that lost its disk", || {
                 format!("server {} lets server {} in", host + 1, guest + 1)
@@ -57,7 +58,7 @@ impl World {
 
     /// A server of another cluster connects to this one, with the same node number and everything
     /// else alike.
-    fn knock_from_elsewhere(&mut self, like: usize, host: usize) {
+    fn connect_foreign_server(&mut self, like: usize, host: usize) {
         let Some(process) = self.servers[like].process_ref() else {
             return;
         };
@@ -75,10 +76,10 @@ impl World {
     }
 
     /// A server is refused. If it can never serve again, it stops, like the real one.
-    fn refuse(&mut self, guest: usize, host: usize, refusal: &HelloRefusal) {
+    fn on_hello_refused(&mut self, guest: usize, host: usize, refusal: &HelloRefusal) {
         let is_right = match refusal {
             HelloRefusal::Incarnation { .. } | HelloRefusal::OldBoot { .. } => {
-                self.servers[guest].is_lost()
+                self.servers[guest].has_lost_data()
             }
             HelloRefusal::Removed { .. } => !self.is_member(guest),
             // The peer does not know the new member yet.
@@ -97,29 +98,29 @@ impl World {
         let Some(process) = self.servers[guest].process().filter(|_| is_heard) else {
             return;
         };
-        if !process.guests.is_hopeless(node_id(host)) {
+        if !process.guests.record_final_refusal(node_id(host)) {
             return;
         }
-        if self.servers[guest].is_lost() {
+        if self.servers[guest].has_lost_data() {
             self.marks.hit(Mark::LostRefused);
             self.crash(guest, Mark::Crash);
         } else {
             self.marks.hit(Mark::RemovedRefused);
-            self.removed(guest);
+            self.on_removed(guest);
         }
     }
 
     /// The shared configuration changed at this server.
-    pub(super) fn configured(&mut self, index: usize, config: Config) {
+    pub(super) fn on_config_changed(&mut self, index: usize, config: Config) {
         if let Some(process) = self.servers[index].process() {
-            process.guests.update(config);
+            process.guests.set_config(config);
         }
     }
 
     /// A server loses its data directory, if the others are a majority without it, now and later.
     /// Nothing is promised to clusters that lose more.
-    pub(super) fn wipe(&mut self, index: usize) {
-        if !self.can_spare_the_disk_of(index) {
+    pub(super) fn wipe_disk(&mut self, index: usize) {
+        if !self.can_lose_disk(index) {
             return;
         }
         let is_fixed = self.plan.host.founders.is_none();
@@ -132,21 +133,21 @@ impl World {
         };
         self.crash(index, Mark::Crash);
         self.marks.hit(Mark::Wiped);
-        self.servers[index].wipe(how);
-        self.checkers.promises[index].lose();
+        self.servers[index].wipe_data(how);
+        self.checkers.promises[index].on_disk_lost();
     }
 
     /// Whether a server has a disk, and the others are a majority that knows enough without it.
-    pub(super) fn can_spare_the_disk_of(&self, index: usize) -> bool {
+    pub(super) fn can_lose_disk(&self, index: usize) -> bool {
         let has_one = self.servers[index].disk.files().next().is_some();
-        let is_needed =
-            !self.has_quorum_but(Some(index)) || !self.can_know_the_epoch(&self.others(index));
+        let is_needed = !self.has_quorum_without(Some(index))
+            || !self.can_know_the_epoch(&self.other_voters(index));
         has_one && !self.servers[index].is_gone && !is_needed
     }
 
     /// The present voters without `one`.
-    pub(super) fn others(&self, one: usize) -> Vec<usize> {
-        let membership = self.checkers.history.shared().membership();
+    pub(super) fn other_voters(&self, one: usize) -> Vec<usize> {
+        let membership = self.checkers.history.shared_config().membership();
         let seats = membership.seats().iter();
         let others = seats.map(|seat| index_of(seat.node));
         others.filter(|index| *index != one).collect()
@@ -155,7 +156,7 @@ impl World {
     /// Whether one of these voters knows that their epoch began. Until then only a majority of the
     /// previous epoch's voters can tell it.
     pub(super) fn can_know_the_epoch(&self, voters: &[usize]) -> bool {
-        let base = self.checkers.history.shared().membership().base();
+        let base = self.checkers.history.shared_config().membership().base();
         let knows = |index: &usize| {
             let process = self.servers[*index].process_ref();
             process.is_some_and(|process| process.node.view().decided >= base)
@@ -164,11 +165,11 @@ impl World {
     }
 
     /// Whether the present voters are a majority without `one` and without all that are lost.
-    pub(super) fn has_quorum_but(&self, one: Option<usize>) -> bool {
-        let membership = self.checkers.history.shared().membership();
+    pub(super) fn has_quorum_without(&self, one: Option<usize>) -> bool {
+        let membership = self.checkers.history.shared_config().membership();
         let is_there = |index: usize| {
             let server = &self.servers[index];
-            Some(index) != one && server.is_whole()
+            Some(index) != one && server.is_intact()
         };
         let seats = membership.seats().iter();
         let whole = seats.filter(|seat| is_there(index_of(seat.node)));
@@ -177,9 +178,9 @@ impl World {
 
     /// A server with an empty data directory and a list of members asks the others to found the
     /// cluster with it. The cluster exists already, so they must refuse (rule 36).
-    pub(super) fn ask_to_found(&mut self, index: usize) {
+    pub(super) fn attempt_bootstrap(&mut self, index: usize) {
         let server = &self.servers[index];
-        let config = Config::of(node_id(index), server.genesis());
+        let config = Config::from_shared(node_id(index), server.genesis());
         let bootstrap = config
             .ok()
             .and_then(|config| Bootstrap::begin(config, None, server.door.incarnation).ok());
@@ -194,7 +195,7 @@ impl World {
             let answer = process
                 .guests
                 .handshake
-                .answer_founder(&bootstrap.message(node_id(peer)));
+                .answer_founder(&bootstrap.message_for(node_id(peer)));
             self.marks.sometimes(answer.is_err(), Mark::FounderRefused);
             let errors = &mut self.checkers.errors;
             errors.check(answer.is_err(), "a cluster is founded once", || {

@@ -10,55 +10,55 @@ use tenure_core::config::{Change, Member, Role, SharedConfig};
 use tenure_core::machine::StateScope;
 
 /// A request that began this long before the end must have its final answer.
-const PATIENCE: crate::Nanos = 8 * SECOND;
+const REQUEST_TIMEOUT: crate::Nanos = 8 * SECOND;
 
 impl World {
-    pub(super) fn judge_the_end(&mut self) {
-        self.judge_calls();
-        if self.has_quorum_but(None) {
+    pub(super) fn check_final_state(&mut self) {
+        self.check_linearizability();
+        if self.has_quorum_without(None) {
             self.marks.hit(Mark::FullyHealed);
-            self.judge_requests();
-            self.judge_servers();
-            self.judge_static_grants();
-            self.judge_removed();
-            self.judge_zone();
+            self.check_requests_answered();
+            self.check_servers_caught_up();
+            self.check_static_grants();
+            self.check_removed_stopped();
+            self.check_zone_reopened();
             let (history, errors) = (&self.checkers.history, &mut self.checkers.errors);
-            history.judge_work(errors, &mut self.marks);
+            history.check_final_work(errors, &mut self.marks);
         }
     }
 
-    fn judge_requests(&mut self) {
+    fn check_requests_answered(&mut self) {
         for client in &self.clients {
             if let Some((what, began)) = client.oldest_pending() {
                 let age = self.now.saturating_sub(began);
-                self.checkers
-                    .errors
-                    .check(age < PATIENCE, "a whole majority answers", || {
-                        format!("{what} waits for {} ms", age / 1_000_000)
-                    });
+                self.checkers.errors.check(
+                    age < REQUEST_TIMEOUT,
+                    "a whole majority answers",
+                    || format!("{what} waits for {} ms", age / 1_000_000),
+                );
             }
         }
     }
 
-    fn judge_static_grants(&mut self) {
+    fn check_static_grants(&mut self) {
         let history = &self.checkers.history;
-        let is_held = |fence| history.locks.live(ZONE, fence).is_some();
+        let is_held = |fence| history.locks.live_grant(ZONE, fence).is_some();
         let is_healthy = |node, boot| {
             let index = index_of(node);
-            let serves = self.core.contains(&index) && history.shared().takes_clients(node);
+            let serves = self.core.contains(&index) && history.shared_config().takes_clients(node);
             serves && self.servers[index].boot() == boot
         };
         let (grants, errors) = (&history.static_grants, &mut self.checkers.errors);
         grants.check(history.stamp(), is_held, is_healthy, errors);
     }
 
-    fn judge_calls(&mut self) {
-        match linearizability::check(&self.checkers.calls.take()) {
+    fn check_linearizability(&mut self) {
+        match linearizability::check(&self.checkers.calls.take_all()) {
             Verdict::Linearizable => self.marks.hit(Mark::Linearizable),
             Verdict::Unknown => {}
             Verdict::Not(why) => {
                 let errors = &mut self.checkers.errors;
-                errors.broken("what clients were told can be put in one order", why);
+                errors.record("what clients were told can be put in one order", why);
             }
         }
     }
@@ -66,7 +66,7 @@ impl World {
     /// Checks that the changes of members are complete, if all members are healthy.
     fn check_member_changes(&mut self, shared: &SharedConfig) {
         let mut members = shared.members().iter().filter(|member| member.is_in());
-        if !members.all(|member| self.servers[index_of(member.node)].is_whole()) {
+        if !members.all(|member| self.servers[index_of(member.node)].is_intact()) {
             return;
         }
         let wished = shared.history().any(|past| {
@@ -84,24 +84,24 @@ impl World {
         self.marks.sometimes(wished, Mark::WishesCameTrue);
         let errors = &mut self.checkers.errors;
         errors.check(
-            shared.is_settled(),
+            shared.has_no_planned_change(),
             "what an operator wants of the members comes true",
             || format!("{:?}", shared.members()),
         );
     }
 
     /// Checks that removed servers have stopped, if enough members could tell them.
-    fn judge_removed(&mut self) {
-        let shared = self.checkers.history.shared();
+    fn check_removed_stopped(&mut self) {
+        let shared = self.checkers.history.shared_config();
         let tells = |node| {
             let index = index_of(node);
             let is_up = self.servers[index].process_ref().is_some();
-            shared.member(node).is_some() && is_up && self.servers[index].is_whole()
+            shared.member(node).is_some() && is_up && self.servers[index].is_intact()
         };
         let stays = |index: &usize| {
             let server = &self.servers[*index];
-            let process = server.process_ref().filter(|_| server.is_whole());
-            process.is_some_and(|process| process.guests.would_be_hopeless(tells))
+            let process = server.process_ref().filter(|_| server.is_intact());
+            process.is_some_and(|process| process.guests.would_be_locked_out(tells))
         };
         let mut outsiders = self.outsiders.iter();
         let stays: Vec<usize> = outsiders.clone().copied().filter(stays).collect();
@@ -111,36 +111,36 @@ impl World {
             let detail = format!("server {} runs", index + 1);
             self.checkers
                 .errors
-                .broken("a removed one has halted", detail);
+                .record("a removed one has halted", detail);
         }
     }
 
     /// What is chosen until now must reach all healthy members, and the servers that are no members
     /// must learn that. Ready channels must get workers.
-    pub(super) fn settle(&mut self) {
-        self.settled = self.checkers.votes.contiguous();
-        self.checkers.advance(&mut self.marks);
+    pub(super) fn expect_convergence(&mut self) {
+        self.settled = self.checkers.votes.chosen_through();
+        self.checkers.apply_chosen(&mut self.marks);
         self.checkers.history.expect_workers();
-        let shared = self.checkers.history.shared();
-        let known = shared.members().iter().chain(shared.leaving());
+        let shared = self.checkers.history.shared_config();
+        let known = shared.members().iter().chain(shared.leaving_members());
         let known: Vec<usize> = known.map(|member| index_of(member.node)).collect();
         self.outsiders = (0..self.servers.len())
             .filter(|index| !known.contains(index))
             .collect();
     }
 
-    fn judge_servers(&mut self) {
-        let chosen = self.checkers.votes.contiguous();
+    fn check_servers_caught_up(&mut self) {
+        let chosen = self.checkers.votes.chosen_through();
         let mut leaders = 0;
-        self.checkers.advance(&mut self.marks);
-        let membership = self.checkers.history.shared().membership();
+        self.checkers.apply_chosen(&mut self.marks);
+        let membership = self.checkers.history.shared_config().membership();
         let quorum = membership.quorum();
         let (mut current, mut could_lead) = (0, false);
-        let (mut drained, shared) = (None, self.checkers.history.shared().clone());
+        let (mut drained, shared) = (None, self.checkers.history.shared_config().clone());
         for index in self.core.clone() {
             let Some(process) = self.servers[index].process_ref() else {
                 let detail = format!("server {}", index + 1);
-                self.checkers.errors.broken("a whole server serves", detail);
+                self.checkers.errors.record("a whole server serves", detail);
                 continue;
             };
             let view = process.node.view();
@@ -150,7 +150,7 @@ impl World {
             let votes = membership.role(node_id(index)).is_some();
             let is_current = votes && view.applied >= self.settled;
             current += usize::from(is_current);
-            let is_member = self.checkers.history.shared().member(node_id(index));
+            let is_member = self.checkers.history.shared_config().member(node_id(index));
             let lags = is_member.is_some_and(Member::is_in) && view.applied < self.settled;
             let applied = view.applied;
             self.checkers
@@ -160,10 +160,10 @@ impl World {
                     format!("server {number} has applied slot {applied} of {settled}")
                 });
             let node = node_id(index);
-            let drains = shared.drains(node);
+            let drains = shared.is_draining(node);
             could_lead |= is_current && !drains && membership.role(node) == Some(Role::Voter);
             drained = drained.or((drains && view.role == "leader").then_some(node));
-            if view.applied == chosen && view.machine.form() == StateScope::Full {
+            if view.applied == chosen && view.machine.scope() == StateScope::Full {
                 let (mine, theirs) = (
                     self.checkers.history.state_hash(),
                     view.machine.state_hash(),
@@ -178,7 +178,7 @@ impl World {
                 let detail = format!("server {}: {violation}", index + 1);
                 self.checkers
                     .errors
-                    .broken("a server's own invariants", detail);
+                    .record("a server's own invariants", detail);
             }
         }
         self.checkers

@@ -16,7 +16,7 @@ const JOIN_EVERY: Nanos = 100 * MS;
 
 impl World {
     /// A running member for the operator's request; the first server if none runs.
-    pub(super) fn asked_server(&mut self, shared: &SharedConfig) -> usize {
+    pub(super) fn server_for_operator(&mut self, shared: &SharedConfig) -> usize {
         let members = shared.members().iter();
         let members = members.map(|member| index_of(member.node));
         let runs = members.filter(|index| self.servers[*index].process_ref().is_some());
@@ -29,37 +29,37 @@ impl World {
 
     /// Asks a server for a change of members.
     pub(super) fn change_members(&mut self, trouble: Fault) {
-        let shared = self.checkers.history.shared().clone();
+        let shared = self.checkers.history.shared_config().clone();
         if trouble == Fault::StuckLearner {
             return self.cut_off_learner(&shared);
         }
-        let Some(change) = self.wanted_change(&shared, trouble) else {
+        let Some(change) = self.choose_member_change(&shared, trouble) else {
             return;
         };
-        if self.plan.bad_clock.is_some() && leaves_one_clock(&shared, &change) {
+        if self.plan.bad_clock.is_some() && could_leave_one_clock(&shared, &change) {
             return; // with fewer than two clocks no server could notice the wrong one
         }
-        let server = self.asked_server(&shared);
+        let server = self.server_for_operator(&shared);
         let mut servers = 0..self.servers.len();
         let is_cut = servers.any(|to| !self.net.is_open(server, to));
         self.marks.sometimes(is_cut, Mark::ChangesApart);
-        self.ask_for(server, &shared, change);
+        self.request_change(server, &shared, change);
         // Another operator, who saw the same configuration, asks another server at the same time.
         // One of the changes is late.
         if self.nemesis.chance(200_000)
-            && let Some(other) = self.wanted_change(&shared, trouble)
+            && let Some(other) = self.choose_member_change(&shared, trouble)
             && self.plan.bad_clock.is_none()
         {
             self.marks.hit(Mark::TwoOperators);
-            let asked = self.asked_server(&shared);
-            self.ask_for(asked, &shared, other);
+            let asked = self.server_for_operator(&shared);
+            self.request_change(asked, &shared, other);
         }
     }
 
     /// An operator, who has seen `shared`, asks a server for a change of it.
-    pub(super) fn ask_for(&mut self, index: usize, shared: &SharedConfig, change: Change) {
+    pub(super) fn request_change(&mut self, index: usize, shared: &SharedConfig, change: Change) {
         self.orders += 1;
-        self.order(index, operator::asks(shared, change, self.orders));
+        self.push_input_if_running(index, operator::change_request(shared, change, self.orders));
     }
 
     /// Disconnects an observer that is to become a voter. No other server may wait for it.
@@ -74,8 +74,8 @@ impl World {
     /// Marks a failure during a change of members: the leader, or an observer that is to become a
     /// voter, is down or disconnected.
     pub(super) fn mark_absence(&mut self, index: usize) {
-        let shared = self.checkers.history.shared();
-        let led = !shared.is_settled() && self.servers[index].leads();
+        let shared = self.checkers.history.shared_config();
+        let led = !shared.has_no_planned_change() && self.servers[index].is_leader();
         self.marks.sometimes(led, Mark::LostInChange);
         let member = shared.member(node_id(index));
         let learns = member.is_some_and(|member| {
@@ -85,7 +85,7 @@ impl World {
         self.marks.sometimes(learns, Mark::StuckLearner);
     }
 
-    fn wanted_change(&mut self, shared: &SharedConfig, trouble: Fault) -> Option<Change> {
+    fn choose_member_change(&mut self, shared: &SharedConfig, trouble: Fault) -> Option<Change> {
         let members = shared.members();
         let any: NodeId = members[self.nemesis.index(members.len())].node;
         let voters = if trouble == Fault::ChangeRole { 5 } else { 7 };
@@ -94,7 +94,7 @@ impl World {
             0..8 => Role::QuorumOnly,
             _ => Role::Observer,
         };
-        let fresh = index_of(shared.node_last()) + 1;
+        let fresh = index_of(shared.highest_node_id()) + 1;
         let fresh = (fresh < self.servers.len()).then(|| Member {
             role,
             ..member(fresh, self.plan.host.located)
@@ -106,11 +106,11 @@ impl World {
                 fresh.map(|new| Change::Replace { old, new })
             }
             Fault::ChangeRole => Some(Change::Role { node: any, role }),
-            Fault::Invite => self.wanted_guest(shared, fresh),
-            Fault::Drain => Some(self.wanted_drain(shared, any)),
+            Fault::Invite => self.choose_invitation_step(shared, fresh),
+            Fault::Drain => Some(self.choose_drain_change(shared, any)),
             // If no change is left to cancel, this makes one for the next time.
             Fault::TakeBack => {
-                let back = self.wanted_back(shared);
+                let back = self.choose_cancellation(shared);
                 back.or(Some(Change::Role { node: any, role }))
             }
             _ => Some(Change::Remove { node: any }),
@@ -120,14 +120,14 @@ impl World {
     /// A member that lost its disk. It is replaced first.
     fn lost_member(&self, shared: &SharedConfig) -> Option<NodeId> {
         let mut nodes = shared.members().iter().map(|member| member.node);
-        nodes.find(|node| self.servers[index_of(*node)].is_lost())
+        nodes.find(|node| self.servers[index_of(*node)].has_lost_data())
     }
 
     /// Drains a member, or ends that. Fewer than half of the members drain at once, because clients
     /// try any server and must find one that serves.
-    fn wanted_drain(&mut self, shared: &SharedConfig, any: NodeId) -> Change {
+    fn choose_drain_change(&mut self, shared: &SharedConfig, any: NodeId) -> Change {
         let members = shared.members().iter().map(|member| member.node);
-        let drained: Vec<NodeId> = members.filter(|node| shared.drains(*node)).collect();
+        let drained: Vec<NodeId> = members.filter(|node| shared.is_draining(*node)).collect();
         let is_enough = drained.len() >= shared.members().len().saturating_sub(1) / 2;
         let node = match drained.first() {
             Some(node) if is_enough => *node,
@@ -135,13 +135,17 @@ impl World {
         };
         Change::Drain {
             node,
-            drains: !is_enough && !shared.drains(node),
+            drains: !is_enough && !shared.is_draining(node),
         }
     }
 
     /// The next step of an invitation: approves a server that asked, lets an invited server ask
     /// (sometimes with a wrong secret), or invites one.
-    fn wanted_guest(&mut self, shared: &SharedConfig, fresh: Option<Member>) -> Option<Change> {
+    fn choose_invitation_step(
+        &mut self,
+        shared: &SharedConfig,
+        fresh: Option<Member>,
+    ) -> Option<Change> {
         let asks = |member: &&Member| matches!(member.next, Some(PlannedRole::Ask(_)));
         if let Some(asked) = shared.members().iter().find(asks) {
             return Some(Change::Approve { node: asked.node });
@@ -167,7 +171,7 @@ impl World {
     }
 
     /// Cancels the planned change of a member, if there is one.
-    fn wanted_back(&mut self, shared: &SharedConfig) -> Option<Change> {
+    fn choose_cancellation(&mut self, shared: &SharedConfig) -> Option<Change> {
         let mut waiting = shared
             .members()
             .iter()
@@ -182,10 +186,10 @@ impl World {
 
     /// A new server starts once it is a member, and then knows the others. Returns whether it has
     /// started before or starts now.
-    pub(super) fn join(&mut self, index: usize) -> bool {
+    pub(super) fn start_new_member(&mut self, index: usize) -> bool {
         let is_first = self.servers[index].joined.is_none();
         if is_first && self.is_member(index) {
-            self.servers[index].joined = Some(self.checkers.history.shared().clone());
+            self.servers[index].joined = Some(self.checkers.history.shared_config().clone());
             if self.phase != Phase::Safety {
                 self.core.push(index); // it had no faults yet
             }
@@ -199,10 +203,10 @@ impl World {
     }
 
     /// A server reports that it was removed, and stops. Checks that it was.
-    pub(super) fn removed(&mut self, index: usize) {
-        self.checkers.advance(&mut self.marks);
-        let shared = self.checkers.history.shared();
-        let mut known = shared.members().iter().chain(shared.leaving());
+    pub(super) fn on_removed(&mut self, index: usize) {
+        self.checkers.apply_chosen(&mut self.marks);
+        let shared = self.checkers.history.shared_config();
+        let mut known = shared.members().iter().chain(shared.leaving_members());
         let is_member = known.any(|member| index_of(member.node) == index);
         let errors = &mut self.checkers.errors;
         errors.check(!is_member, "only a removed member stops", || {
@@ -215,18 +219,18 @@ impl World {
     }
 
     /// Whether a server is a member and serves clients.
-    pub(super) fn takes_clients(&self, index: usize) -> bool {
-        let member = self.checkers.history.shared().member(node_id(index));
+    pub(super) fn is_serving_clients(&self, index: usize) -> bool {
+        let member = self.checkers.history.shared_config().member(node_id(index));
         member.is_some_and(|member| member.is_in() && member.role != Role::QuorumOnly)
     }
 
     /// A server reports that its role changed. It restarts at once.
-    pub(super) fn role_changed(&mut self, index: usize) {
-        self.checkers.advance(&mut self.marks);
+    pub(super) fn on_role_changed(&mut self, index: usize) {
+        self.checkers.apply_chosen(&mut self.marks);
         let Some(process) = self.servers[index].process_ref() else {
             return;
         };
-        let was = process.node.view().machine.form();
+        let was = process.node.view().machine.scope();
         self.marks.hit(match was {
             StateScope::Full => Mark::BecameWitness,
             StateScope::Witness => Mark::BecameVoter,
@@ -247,7 +251,7 @@ impl World {
 
     /// Whether a server is an approved member, in any role.
     pub(super) fn is_member(&self, index: usize) -> bool {
-        let members = self.checkers.history.shared().members().iter();
+        let members = self.checkers.history.shared_config().members().iter();
         let members = members.filter(|member| member.is_in());
         members
             .map(|member| index_of(member.node))
@@ -257,7 +261,7 @@ impl World {
 
 /// Whether this change could leave fewer than two voters whose clocks count, together with the
 /// changes in progress.
-fn leaves_one_clock(shared: &SharedConfig, change: &Change) -> bool {
+fn could_leave_one_clock(shared: &SharedConfig, change: &Change) -> bool {
     let is_less = match change {
         Change::Remove { .. } => true,
         Change::Role { role, .. } => *role == Role::Observer,

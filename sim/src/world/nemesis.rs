@@ -15,20 +15,20 @@ const SOON: crate::Nanos = 2 * SECOND;
 
 impl World {
     /// Schedules the next fault of the list.
-    pub(super) fn expect_fault(&mut self) {
+    pub(super) fn schedule_next_fault(&mut self) {
         if let Some(fault) = self.faults.front() {
             self.queue.push(fault.at, Event::Fault);
         }
     }
 
     /// Causes the next fault of the list.
-    pub(super) fn trouble(&mut self) {
+    pub(super) fn inject_next_fault(&mut self) {
         if let Some(fault) = self.faults.pop_front()
             && self.phase == Phase::Safety
         {
-            self.make(fault.trouble);
+            self.inject_fault(fault.trouble);
         }
-        self.expect_fault();
+        self.schedule_next_fault();
     }
 
     fn any_server(&mut self) -> usize {
@@ -49,7 +49,7 @@ impl World {
         leaders[self.nemesis.index(leaders.len())]
     }
 
-    fn make(&mut self, trouble: Fault) {
+    fn inject_fault(&mut self, trouble: Fault) {
         let stall = MS + self.nemesis.exponential(self.plan.nemesis.stall_mean);
         let any = self.any_server();
         match trouble {
@@ -62,16 +62,18 @@ impl World {
                 let leader = self.leader_or_any();
                 self.crash_soon(leader, 0);
             }
-            Fault::PowerCut => self.all(|world, index| world.crash(index, Mark::PowerCut)),
+            Fault::PowerCut => {
+                self.for_each_server(|world, index| world.crash(index, Mark::PowerCut))
+            }
             Fault::Pause => self.pause(any, stall),
             Fault::PauseLeader => {
                 let leader = self.leader_or_any();
                 let nap = self.nemesis.range(180, 440) * MS;
                 self.pause(leader, nap);
             }
-            Fault::PauseAll => self.all(|world, index| world.pause(index, stall)),
+            Fault::PauseAll => self.for_each_server(|world, index| world.pause(index, stall)),
             Fault::PauseLong | Fault::HoldRequests | Fault::HoldRequestsLong => {
-                self.hold_back(trouble, any);
+                self.delay_requests(trouble, any);
             }
             Fault::SlowCpu => {
                 self.marks.hit(Mark::SlowCpu);
@@ -94,11 +96,11 @@ impl World {
             | Fault::Swizzle
             | Fault::Flap
             | Fault::SlowReader
-            | Fault::BlackHole => self.trouble_links(trouble, any, stall),
-            Fault::HandOver => self.want_leader(any),
+            | Fault::BlackHole => self.inject_link_fault(trouble, any, stall),
+            Fault::HandOver => self.request_leader_transfer(any),
             Fault::HandOverStorm => {
                 self.marks.hit(Mark::HandOverStorm);
-                self.all(Self::want_leader);
+                self.for_each_server(Self::request_leader_transfer);
             }
             Fault::AddMember
             | Fault::RemoveMember
@@ -110,52 +112,58 @@ impl World {
             | Fault::StuckLearner => self.change_members(trouble),
             Fault::CloseZone => self.close_zone(),
             Fault::ChangeRight => self.change_right(),
-            Fault::Wipe => self.wipe(any),
-            Fault::SetBack => self.set_back(any),
-            Fault::Damage => self.damage(any),
-            Fault::LowSpace => self.bound_disk(any),
-            Fault::LowSpaces => self.all(Self::bound_disk),
+            Fault::Wipe => self.wipe_disk(any),
+            Fault::SetBack => self.roll_back_disk(any),
+            Fault::Damage => self.corrupt_disk(any),
+            Fault::LowSpace => self.fill_or_free_disk(any),
+            Fault::LowSpaces => self.for_each_server(Self::fill_or_free_disk),
             Fault::ClockFreeze => self.freeze_clock(stall),
-            Fault::ClockJump | Fault::ClockBack | Fault::ClockRate => self.bend(trouble),
+            Fault::ClockJump | Fault::ClockBack | Fault::ClockRate => {
+                self.inject_clock_fault(trouble)
+            }
         }
-        self.trace(any, trouble_name(trouble));
+        self.trace(any, fault_name(trouble));
     }
 
     /// An operator asks a server for another leader.
-    fn want_leader(&mut self, asked: usize) {
+    fn request_leader_transfer(&mut self, asked: usize) {
         let is_named = self.nemesis.chance(500_000);
         let to = is_named.then(|| node_id(self.any_server()));
-        self.order(asked, Input::HandOver { to });
+        self.push_input_if_running(asked, Input::HandOver { to });
     }
 
     /// Causes a fault of links, of one server or of any.
-    fn trouble_links(&mut self, trouble: Fault, any: usize, stall: crate::Nanos) {
+    fn inject_link_fault(&mut self, trouble: Fault, any: usize, stall: crate::Nanos) {
         match trouble {
             Fault::CutOneWay => self.cut_one_way(any),
-            Fault::CutSome => self.cut_some(),
+            Fault::CutSome => self.cut_random_links(),
             Fault::CutAll => {
                 self.marks.hit(Mark::CutAll);
-                self.all(Self::isolate);
+                self.for_each_server(Self::isolate);
             }
             Fault::Clog => {
                 let other = self.any_server();
                 self.net.clog((any, other), self.now, self.now + stall);
             }
-            Fault::Swizzle => self.swizzle_some(stall),
-            Fault::Flap => self.flap_some(stall),
+            Fault::Swizzle => self.swizzle_random_links(stall),
+            Fault::Flap => self.flap_random_links(stall),
             Fault::SlowReader => {
                 let (gap, until) = (self.nemesis.log_uniform(100_000, 20 * MS), self.now + stall);
-                self.all(|world, other| world.net.read_slowly((other, any), gap, until));
+                self.for_each_server(|world, other| {
+                    world.net.read_slowly((other, any), gap, until)
+                });
             }
             Fault::BlackHole => {
                 let bytes_max = self.nemesis.log_uniform(20, 2_000) as usize;
-                self.all(|world, other| world.net.black_hole(any, other, Some(bytes_max)));
+                self.for_each_server(|world, other| {
+                    world.net.black_hole(any, other, Some(bytes_max))
+                });
             }
-            _ => self.mend(),
+            _ => self.repair_links(),
         }
     }
 
-    fn all(&mut self, act: impl Fn(&mut Self, usize)) {
+    fn for_each_server(&mut self, act: impl Fn(&mut Self, usize)) {
         for index in 0..self.servers.len() {
             act(self, index);
         }
@@ -178,20 +186,20 @@ impl World {
     }
 
     /// Gives an input to a server, if it runs.
-    pub(super) fn order(&mut self, index: usize, input: Input) {
+    pub(super) fn push_input_if_running(&mut self, index: usize, input: Input) {
         if self.servers[index].process_ref().is_some() {
-            self.tell(index, input);
+            self.push_input(index, input);
         }
     }
 
     /// Another program fills the disk, or frees space.
-    fn bound_disk(&mut self, index: usize) {
+    fn fill_or_free_disk(&mut self, index: usize) {
         let is_taken = self.nemesis.chance(600_000);
         let segments = self.nemesis.below(3) * self.plan.host.segment_bytes;
         let rest = self.nemesis.log_uniform(1, self.plan.host.segment_bytes);
         let growth = is_taken.then_some(segments + rest);
-        self.servers[index].disk.bound(growth);
-        self.schedule(index, self.now);
+        self.servers[index].disk.limit_growth(growth);
+        self.schedule_round(index, self.now);
     }
 
     /// Pauses a server's process. Its inputs wait.
@@ -216,8 +224,8 @@ impl World {
                 self.net.cut(index, other, true);
                 self.net.cut(other, index, true);
                 if self.nemesis.chance(300_000) {
-                    self.hint(other, index, false);
-                    self.hint(index, other, false);
+                    self.notify_link_state(other, index, false);
+                    self.notify_link_state(index, other, false);
                 }
             }
         }
@@ -225,14 +233,14 @@ impl World {
 
     /// Marks that one leader is isolated soon after another one was.
     fn mark_isolation(&mut self, index: usize) {
-        if self.phase == Phase::Safety && self.servers[index].leads() {
+        if self.phase == Phase::Safety && self.servers[index].is_leader() {
             let last = self.leader_isolated.replace((index, self.now));
             let again = last.is_some_and(|(other, at)| other != index && self.now - at < SOON);
             self.marks.sometimes(again, Mark::LeadersIsolated);
         }
     }
 
-    pub(super) fn cut_some(&mut self) {
+    pub(super) fn cut_random_links(&mut self) {
         for from in 0..self.servers.len() {
             for to in 0..from {
                 if self.nemesis.chance(400_000) {
@@ -245,7 +253,7 @@ impl World {
 
     /// Clogs some of the links one by one, and releases them in another order (FoundationDB's
     /// swizzle-clogging).
-    fn swizzle_some(&mut self, stall: crate::Nanos) {
+    fn swizzle_random_links(&mut self, stall: crate::Nanos) {
         self.marks.hit(Mark::Swizzle);
         let servers = self.servers.len();
         let mut links: Vec<(usize, usize)> = (0..servers)
@@ -264,7 +272,7 @@ impl World {
         }
     }
 
-    fn flap_some(&mut self, stall: crate::Nanos) {
+    fn flap_random_links(&mut self, stall: crate::Nanos) {
         let turn = self.nemesis.log_uniform(10 * MS, 400 * MS);
         for from in 0..self.servers.len() {
             for to in 0..self.servers.len() {
@@ -276,7 +284,7 @@ impl World {
     }
 
     /// Plans the next crash of a server that is in a restart loop.
-    pub(super) fn loop_again(&mut self, index: usize) {
+    pub(super) fn continue_crash_loop(&mut self, index: usize) {
         let draw = self.nemesis.below(40);
         let server = &mut self.servers[index];
         if server.loops > 0 && self.phase == Phase::Safety {
@@ -286,19 +294,19 @@ impl World {
         }
     }
 
-    pub(super) fn mend(&mut self) {
+    pub(super) fn repair_links(&mut self) {
         for from in 0..self.servers.len() {
             for to in 0..self.servers.len() {
                 self.net.cut(from, to, false);
                 self.net.black_hole(from, to, None);
-                self.net.lose(from, to, None);
+                self.net.set_loss(from, to, None);
             }
         }
     }
 
     /// Only one clock may leave its specification, because a majority of wrong clocks outvotes the
     /// right one.
-    fn bend(&mut self, trouble: Fault) {
+    fn inject_clock_fault(&mut self, trouble: Fault) {
         let Some(bad) = self.plan.bad_clock else {
             return;
         };
@@ -330,7 +338,7 @@ impl World {
 
     /// Bends a clock only while its server follows. What a leader's clock may cause is another
     /// property.
-    pub(super) fn bend_voter(&mut self, index: usize, leads: bool) {
+    pub(super) fn skew_follower_clock(&mut self, index: usize, leads: bool) {
         if let Some(bent_ppm) = self.plan.bent_ppm
             && self.plan.bad_clock == Some(index)
             && self.phase == Phase::Safety
@@ -344,22 +352,22 @@ impl World {
 
     /// The safety phase ends. From now on a majority is healthy, and the other servers stay as they
     /// are.
-    pub(super) fn heal(&mut self) {
+    pub(super) fn begin_liveness_phase(&mut self) {
         let servers = self.servers.len();
-        self.core = self.draw_core();
+        self.core = self.draw_healthy_servers();
         self.phase = Phase::Liveness;
         self.net.heal();
         for index in 0..servers {
             let is_core = self.core.contains(&index);
             if !is_core && self.servers[index].disk.files().next().is_some() {
-                self.leave_outside(index);
+                self.exclude_server(index);
                 continue;
             }
             let drift = DRIFT_PPM_MAX / 2;
-            self.servers[index].clock.mend(self.now, drift);
+            self.servers[index].clock.repair(self.now, drift);
             self.servers[index].crash_in = None;
-            self.servers[index].mend_disk();
-            self.servers[index].disk.bound(None);
+            self.servers[index].repair_disk();
+            self.servers[index].disk.limit_growth(None);
             if !is_core {
                 continue; // it never ran: it starts when it is needed, and is healthy
             }
@@ -369,7 +377,7 @@ impl World {
             }
             self.queue
                 .push(self.now + 10 * MS, Event::PowerOn { server: index });
-            self.schedule(index, self.now);
+            self.schedule_round(index, self.now);
         }
         let drain = self.plan.drain_at();
         self.queue.push(drain, Event::Drain);
@@ -380,15 +388,17 @@ impl World {
 
     /// Draws the healthy servers: a majority of the voters or more, and all or none of the other
     /// running members.
-    fn draw_core(&mut self) -> Vec<usize> {
+    fn draw_healthy_servers(&mut self) -> Vec<usize> {
         let mut all: Vec<usize> = (0..self.servers.len()).collect();
         self.nemesis.shuffle(&mut all);
         let may_come = |server: &Server| {
-            !server.is_lost() && !server.is_gone && (server.is_founder() || server.joined.is_some())
+            !server.has_lost_data()
+                && !server.is_gone
+                && (server.is_founder() || server.joined.is_some())
         };
         all.retain(|index| may_come(&self.servers[*index]));
-        self.checkers.advance(&mut self.marks);
-        let membership = self.checkers.history.shared().membership();
+        self.checkers.apply_chosen(&mut self.marks);
+        let membership = self.checkers.history.shared_config().membership();
         let votes = |index: &usize| membership.role(node_id(*index)).is_some();
         let (mut voters, others): (Vec<usize>, Vec<usize>) = all.into_iter().partition(votes);
         let (quorum, most) = (membership.quorum(), membership.seats().len());
@@ -406,7 +416,7 @@ impl World {
     }
 
     /// Leaves a server dead, or disconnected until the end.
-    fn leave_outside(&mut self, index: usize) {
+    fn exclude_server(&mut self, index: usize) {
         self.servers[index].is_outside = true;
         if self.nemesis.chance(500_000) {
             self.crash(index, Mark::Crash);
@@ -415,7 +425,7 @@ impl World {
     }
 }
 
-const fn trouble_name(trouble: Fault) -> &'static str {
+const fn fault_name(trouble: Fault) -> &'static str {
     match trouble {
         Fault::Crash => "will crash",
         Fault::CrashLeader => "leader will crash",

@@ -20,25 +20,26 @@ const DELAYS: Duration = Duration::from_secs(4);
 
 impl World {
     /// Shows the state and outputs of a server to the checkers.
-    pub(super) fn watch(&mut self, index: usize, outputs: &[Output], audit: bool) {
+    pub(super) fn observe_round(&mut self, index: usize, outputs: &[Output], audit: bool) {
         let server = &self.servers[index];
         if audit && let Some(process) = server.process_ref() {
-            self.checkers.audit(index, &process.node);
-            self.checkers.look_for_orphans(server);
+            self.checkers.audit_node(index, &process.node);
+            self.checkers.check_no_orphan_files(server);
             self.check_queues();
         }
         let server = &self.servers[index];
-        self.checkers.watch(server, outputs, &mut self.marks);
+        self.checkers
+            .observe_round(server, outputs, &mut self.marks);
         if let Some(process) = server.process_ref() {
             let round = (process, server.clock.clone().read(self.now));
             let (open, errors) = (&mut self.checkers.open_requests, &mut self.checkers.errors);
             open.on_round(round, outputs, errors);
         }
-        self.judge_delays(index);
+        self.check_commit_latency(index);
     }
 
     /// Checks that a healthy leader decides in time. During faults there is no limit.
-    fn judge_delays(&mut self, index: usize) {
+    fn check_commit_latency(&mut self, index: usize) {
         let healed = self.now.saturating_sub(self.plan.safety);
         let Some(process) = self.servers[index].process_ref() else {
             return;
@@ -47,7 +48,7 @@ impl World {
         if !is_whole || u128::from(healed) < DELAYS.as_nanos() {
             return;
         }
-        let (delays, errors) = (process.delays(), &mut self.checkers.errors);
+        let (delays, errors) = (process.log_wait_time(), &mut self.checkers.errors);
         errors.check(delays < DELAYS, "a leader decides what it accepts", || {
             format!("server {} lets something wait for {delays:?}", index + 1)
         });
@@ -55,7 +56,7 @@ impl World {
 }
 
 /// The slot of an entry that is to be appended to the log.
-const fn entry_of(output: &Output) -> Option<Slot> {
+const fn appended_slot(output: &Output) -> Option<Slot> {
     match output {
         Output::Append {
             record: Record::Accepted { slot, .. } | Record::Decided { slot, .. },
@@ -66,12 +67,12 @@ const fn entry_of(output: &Output) -> Option<Slot> {
 }
 
 impl Checkers {
-    fn audit(&mut self, index: usize, node: &Node) {
+    fn audit_node(&mut self, index: usize, node: &Node) {
         if let Err(violation) = node.audit() {
             let detail = format!("server {}: {violation}", index + 1);
-            self.errors.broken("a server's own invariants", detail);
+            self.errors.record("a server's own invariants", detail);
         }
-        for load in node.load() {
+        for load in node.queue_usage() {
             let errors = &mut self.errors;
             errors.check(
                 load.now <= load.most,
@@ -82,8 +83,11 @@ impl Checkers {
     }
 
     /// Checks that a running server needs each file on its disk.
-    pub fn look_for_orphans(&mut self, server: &Server) {
-        let orphan = server.disk.files().find(|file| !server.has_use_of(*file));
+    pub fn check_no_orphan_files(&mut self, server: &Server) {
+        let orphan = server
+            .disk
+            .files()
+            .find(|file| !server.is_file_in_use(*file));
         self.errors
             .check(orphan.is_none(), "each file is there for something", || {
                 format!("server {}: file {orphan:?}", server.index + 1)
@@ -91,29 +95,29 @@ impl Checkers {
     }
 
     /// Shows the state of a server after a round, and its outputs, to the checkers.
-    pub fn watch(&mut self, server: &Server, outputs: &[Output], marks: &mut Marks) {
+    pub fn observe_round(&mut self, server: &Server, outputs: &[Output], marks: &mut Marks) {
         let Some(process) = server.process_ref() else {
             return;
         };
         let (index, view, errors) = (server.index, process.node.view(), &mut self.errors);
         self.votes.on_decided(index, view.decided, errors);
         self.promises[index].on_decided(index, view.decided, errors);
-        self.history.on_machine(index, view.machine, errors);
+        self.history.check_machine(index, view.machine, errors);
         for output in outputs {
-            self.watch_output(index, process.boot, output);
+            self.observe_output(index, process.boot, output);
             if process.is_full
-                && let Some(slot) = entry_of(output)
+                && let Some(slot) = appended_slot(output)
             {
                 let detail = format!("server {}, slot {slot}", index + 1);
                 self.errors
-                    .broken("a full disk is asked for nothing", detail);
+                    .record("a full disk is asked for nothing", detail);
             }
             // A snapshot from a peer is checked when it is installed.
             if let Output::SnapshotDone { id, .. } = output
-                && !process.snapshots.is_received()
+                && !process.snapshots.is_from_peer()
             {
                 let (snapshots, is_late) = (&mut self.history.snapshots, process.snapshots.is_late);
-                snapshots.on_whole(index, *id, is_late, &mut self.errors);
+                snapshots.on_completed(index, *id, is_late, &mut self.errors);
             }
             if let Output::Event(OperatorEvent::Installed { id }) = output {
                 marks.hit(Mark::Installed);
@@ -132,9 +136,9 @@ impl Checkers {
 }
 
 impl Checkers {
-    fn watch_output(&mut self, index: usize, boot: Boot, output: &Output) {
+    fn observe_output(&mut self, index: usize, boot: Boot, output: &Output) {
         match output {
-            Output::Send { message, .. } => self.watch_message(index, boot, message),
+            Output::Send { message, .. } => self.observe_message(index, boot, message),
             Output::Append {
                 record:
                     Record::Accepted {
@@ -146,7 +150,7 @@ impl Checkers {
                 ..
             } if ballot.node == node_id(index) => {
                 self.votes.on_base(*ballot, *base, &mut self.errors);
-                self.watch_proposal(index, boot, (*ballot, *slot), entry);
+                self.observe_proposal(index, boot, (*ballot, *slot), entry);
             }
             Output::Reply {
                 tag,
@@ -161,7 +165,7 @@ impl Checkers {
                 self.history.on_reply(who, *slot, answer, &mut self.errors);
                 if let Answer::Granted(grant) = answer {
                     let items = &mut self.history.items;
-                    items.on_told((*slot, grant), item.as_deref(), &mut self.errors);
+                    items.on_reply((*slot, grant), item.as_deref(), &mut self.errors);
                 }
             }
             Output::Reply {
@@ -178,7 +182,7 @@ impl Checkers {
             Output::Promise {
                 membership: Some(next),
                 ..
-            } => self.watch_epoch(index, next),
+            } => self.observe_epoch(index, next),
             Output::Append { .. }
             | Output::Reply { .. }
             | Output::Promise { .. }
@@ -195,28 +199,28 @@ impl Checkers {
         }
     }
 
-    fn watch_proposal(&mut self, index: usize, boot: Boot, at: (Ballot, Slot), entry: &Entry) {
+    fn observe_proposal(&mut self, index: usize, boot: Boot, at: (Ballot, Slot), entry: &Entry) {
         let (ballot, slot) = at;
         if let Some(next) = entry.next_membership()
-            && !self.votes.knows_stop(&next)
+            && !self.votes.record_stop_sign(&next)
         {
-            self.watch_stop(slot, &next);
+            self.observe_stop_sign(slot, &next);
         }
         self.votes.on_lead(index, boot, ballot, &mut self.errors);
         self.promises[index].on_lead(ballot);
         self.votes.on_propose(ballot, slot, entry, &mut self.errors);
-        self.history.on_stamp(entry.stamp(), &mut self.errors);
+        self.history.check_stamp(entry.stamp(), &mut self.errors);
     }
 
     /// A new stop-sign was proposed. Checks that a majority of the next voters has everything below
     /// it, or the next epoch would begin without its past (rule 29).
-    fn watch_stop(&mut self, slot: Slot, next: &Membership) {
+    fn observe_stop_sign(&mut self, slot: Slot, next: &Membership) {
         let Some(last) = slot.get().checked_sub(1) else {
             return;
         };
         let has_all = |seat: &&Seat| {
             let promises = self.promises.get(index_of(seat.node));
-            promises.is_some_and(|promises| promises.has_all(Slot::new(last), &self.votes))
+            promises.is_some_and(|promises| promises.has_all_chosen(Slot::new(last), &self.votes))
         };
         let ready = next.seats().iter().filter(has_all).count();
         let is_ready = ready >= next.quorum();
@@ -228,15 +232,15 @@ impl Checkers {
 
     /// A server records that an epoch began, and may vote in it from then on. Checks that
     /// everything up to the stop-sign is durable there (rule 29).
-    fn watch_epoch(&mut self, index: usize, next: &Membership) {
-        let has_all = self.promises[index].has_all(next.base(), &self.votes);
+    fn observe_epoch(&mut self, index: usize, next: &Membership) {
+        let has_all = self.promises[index].has_all_chosen(next.base(), &self.votes);
         let law = "an epoch begins when its past is durable";
         self.errors.check(has_all, law, || {
             format!("server {}, of slot {}", index + 1, next.base())
         });
     }
 
-    fn watch_promise(&mut self, index: usize, message: &Message) {
+    fn observe_promise(&mut self, index: usize, message: &Message) {
         let Message::Promise {
             ballot,
             first,
@@ -249,24 +253,27 @@ impl Checkers {
             return;
         };
         let (promises, errors) = (&mut self.promises[index], &mut self.errors);
-        promises.on_say_promise(index, *ballot, errors);
+        promises.on_promise_sent(index, *ballot, errors);
         let part = PromisePart {
             ballot: *ballot,
             first: (*first).max(decided.next()),
             next: *next,
             reports,
         };
-        promises.on_say_part(index, &part, &self.votes, errors);
+        promises.on_promise_part_sent(index, &part, &self.votes, errors);
     }
 
-    fn watch_message(&mut self, index: usize, boot: Boot, message: &Message) {
+    fn observe_message(&mut self, index: usize, boot: Boot, message: &Message) {
         match message {
-            Message::Ping { mark, .. } => self.history.on_mark(index, *mark, &mut self.errors),
+            Message::Ping { mark, .. } => {
+                self.history
+                    .check_config_version(index, *mark, &mut self.errors)
+            }
             Message::Prepare { ballot, .. } => {
                 self.votes.on_lead(index, boot, *ballot, &mut self.errors);
-                self.promises[index].on_say_promise(index, *ballot, &mut self.errors);
+                self.promises[index].on_promise_sent(index, *ballot, &mut self.errors);
             }
-            Message::Promise { .. } => self.watch_promise(index, message),
+            Message::Promise { .. } => self.observe_promise(index, message),
             Message::Accept {
                 ballot,
                 base,
@@ -278,14 +285,14 @@ impl Checkers {
                 self.votes.on_decided(index, *commit, &mut self.errors);
                 let mut slot = *first;
                 for entry in entries {
-                    self.watch_proposal(index, boot, (*ballot, slot), entry);
+                    self.observe_proposal(index, boot, (*ballot, slot), entry);
                     slot = slot.next();
                 }
             }
             Message::Accepted { ballot, upto } => {
                 let base = self.votes.base(*ballot);
                 let promises = &mut self.promises[index];
-                promises.on_say_accepted(
+                promises.on_accepted_sent(
                     index,
                     *ballot,
                     (base, *upto),

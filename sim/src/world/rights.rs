@@ -1,17 +1,17 @@
 //! Users, and the rights that an operator gives them.
 
 use super::event::Event;
-use super::{Phase, World, key};
+use super::{Phase, World, lock_key};
 use crate::Nanos;
 use crate::scenario::MS;
-use crate::workload::{ZONE, user};
+use crate::workload::{ZONE, user_name};
 use tenure_core::config::{
     Change, Enforcement, KeyHash, Locks, Right, Rights, Rule, UserQuota, Verb,
 };
 use tenure_core::protocol::key::Key;
 
 /// How often the operator checks whether users have their intended rights.
-const LOOK_EVERY: Nanos = 100 * MS;
+const POLL_EVERY: Nanos = 100 * MS;
 /// A user, and a lock that it may not have until the end.
 const NEVER: (usize, usize) = (0, 0);
 
@@ -31,22 +31,22 @@ impl World {
     /// Asks for one change of the rights, if they are not as intended. A server may die with the
     /// request, so the operator checks again and again until the end, when each user has all
     /// rights.
-    pub(super) fn look_at_rights(&mut self) {
-        self.queue.push(self.now + LOOK_EVERY, Event::Rights);
+    pub(super) fn reconcile_rights(&mut self) {
+        self.queue.push(self.now + POLL_EVERY, Event::Rights);
         if self.phase == Phase::Safety {
             self.denied.insert(NEVER);
         } else {
             self.denied.clear();
         }
-        let shared = self.checkers.history.shared().clone();
-        if let Some(change) = self.wanted_right(shared.rights()) {
-            let asked = self.asked_server(&shared);
-            self.ask_for(asked, &shared, change);
+        let shared = self.checkers.history.shared_config().clone();
+        if let Some(change) = self.next_rights_change(shared.rights()) {
+            let asked = self.server_for_operator(&shared);
+            self.request_change(asked, &shared, change);
         }
     }
 
-    fn wanted_right(&self, rights: &Rights) -> Option<Change> {
-        let mut users = (0..self.plan.users).map(user);
+    fn next_rights_change(&self, rights: &Rights) -> Option<Change> {
+        let mut users = (0..self.plan.users).map(user_name);
         let is_new = |name: &String| rights.keys().iter().all(|key| key.user != *name);
         if let Some(name) = users.find(is_new) {
             return Some(Change::ApiKey {
@@ -63,7 +63,7 @@ impl World {
         let locks = 0..self.plan.load.keys;
         let all = (0..self.plan.users).flat_map(|who| locks.clone().map(move |lock| (who, lock)));
         let mut changes = all.filter_map(|(who, lock)| {
-            let rule = to_lock(user(who), &key(lock));
+            let rule = lock_rule(user_name(who), &lock_key(lock));
             match (
                 rights.rules().contains(&rule),
                 self.denied.contains(&(who, lock)),
@@ -87,7 +87,7 @@ fn right(verb: Verb, locks: Locks) -> Right {
 }
 
 /// The rule that allows a user to lock `key`.
-fn to_lock(user: String, key: &Key) -> Rule {
+fn lock_rule(user: String, key: &Key) -> Rule {
     Rule {
         user,
         right: right(Verb::Lock, Locks::One(key.as_bytes().to_vec())),

@@ -18,7 +18,7 @@ const FRESH: Nanos = 400 * MS;
 const TAKEN_AWAY_MAX: u32 = 3;
 
 impl World {
-    pub(super) fn do_snapshot(&mut self, index: usize, output: Output) {
+    pub(super) fn handle_snapshot_output(&mut self, index: usize, output: Output) {
         let (now, marks) = (self.now, &mut self.marks);
         let server = &mut self.servers[index];
         let begun = match output {
@@ -36,7 +36,7 @@ impl World {
                 let is_fetched = fetched.is_some_and(|fetched| fetched.id == id);
                 let begun = server.finish_snapshot(now, (id, chunks), keep, marks);
                 if is_fetched {
-                    self.fetch_ended(index, id, true);
+                    self.on_fetch_ended(index, id, true);
                 }
                 begun
             }
@@ -48,7 +48,7 @@ impl World {
                 let bytes = server.load_chunk(id, chunk);
                 let view = server.process_ref().map(|process| process.node.view());
                 let is_witness =
-                    view.is_some_and(|view| view.machine.form() == StateScope::Witness);
+                    view.is_some_and(|view| view.machine.scope() == StateScope::Witness);
                 marks.sometimes(is_witness && bytes.is_some(), Mark::OpaqueServed);
                 let loaded = Input::ChunkLoaded {
                     id,
@@ -57,7 +57,7 @@ impl World {
                 };
                 match server.delay_chunk(now, loaded) {
                     Ok(begun) => Some(begun),
-                    Err(loaded) => return self.tell(index, *loaded),
+                    Err(loaded) => return self.push_input(index, *loaded),
                 }
             }
             Output::Send { .. }
@@ -71,14 +71,14 @@ impl World {
             | Output::Event(_)
             | Output::Halt { .. } => return,
         };
-        self.expect_disk(index, begun);
+        self.schedule_disk_op(index, begun);
     }
 
     /// Marks what arrives at a server.
     pub(super) fn mark_arrival(&mut self, to: usize, source: (usize, Boot), message: &Message) {
         let at = self.now;
         if let Message::SnapshotOffer { id, .. } = message {
-            self.judge_offer(to, source, *id);
+            self.check_snapshot_offer(to, source, *id);
         }
         let Some(process) = self.servers[to].process() else {
             return;
@@ -98,7 +98,7 @@ impl World {
     /// A server that is fetching a snapshot is offered a newer one instead. That may happen because
     /// messages overtake each other, but not again and again: under load the server would never
     /// finish.
-    fn judge_offer(&mut self, to: usize, source: (usize, Boot), id: SnapshotId) {
+    fn check_snapshot_offer(&mut self, to: usize, source: (usize, Boot), id: SnapshotId) {
         let now = self.now;
         let has_room = self.servers[source.0]
             .process_ref()
@@ -132,14 +132,14 @@ impl World {
     }
 
     /// A server begins to fetch a snapshot, perhaps again.
-    pub(super) fn fetch_began(&mut self, index: usize, id: SnapshotId) {
+    pub(super) fn on_fetch_started(&mut self, index: usize, id: SnapshotId) {
         if let Some(process) = self.servers[index].process() {
             process.done_with = process.done_with.filter(|done| done.slot < id.slot);
         }
     }
 
     /// A fetch ended, successfully or not. A later offer does not interrupt it.
-    pub(super) fn fetch_ended(&mut self, index: usize, id: SnapshotId, is_whole: bool) {
+    pub(super) fn on_fetch_ended(&mut self, index: usize, id: SnapshotId, is_whole: bool) {
         if let Some(process) = self.servers[index].process() {
             process.fetched = None;
             process.done_with = Some(id);

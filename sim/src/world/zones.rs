@@ -8,7 +8,7 @@ use crate::workload::ZONE;
 use tenure_core::config::{Access, Change};
 
 /// How often the operator checks whether the zone is as intended.
-const LOOK_EVERY: Nanos = 500 * MS;
+const POLL_EVERY: Nanos = 500 * MS;
 /// How long the zone is to be closed, at least and at most.
 const CLOSED: (Nanos, Nanos) = (50 * MS, 2 * SECOND);
 
@@ -20,7 +20,7 @@ impl World {
         if self.closed_until.replace(until).is_none() {
             self.queue.push(until, Event::Reopen);
         }
-        self.ask_for_access(if is_soft {
+        self.request_zone_access(if is_soft {
             Access::Draining
         } else {
             Access::Frozen
@@ -30,24 +30,24 @@ impl World {
     /// Opens the zone when its time is over. A server may die with the request or carry it out
     /// late, so the operator checks again and again until the end.
     pub(super) fn reopen_zone(&mut self) {
-        self.queue.push(self.now + LOOK_EVERY, Event::Reopen);
+        self.queue.push(self.now + POLL_EVERY, Event::Reopen);
         let is_over = self.closed_until.is_some_and(|until| until <= self.now);
-        let is_closed = self.checkers.history.shared().access(ZONE) != Access::Open;
+        let is_closed = self.checkers.history.shared_config().access(ZONE) != Access::Open;
         if is_closed && (is_over || self.phase != Phase::Safety) {
-            self.ask_for_access(Access::Open);
+            self.request_zone_access(Access::Open);
         }
     }
 
-    fn ask_for_access(&mut self, access: Access) {
-        let shared = self.checkers.history.shared().clone();
-        let asked = self.asked_server(&shared);
+    fn request_zone_access(&mut self, access: Access) {
+        let shared = self.checkers.history.shared_config().clone();
+        let asked = self.server_for_operator(&shared);
         let name = "default".to_owned();
-        self.ask_for(asked, &shared, Change::Access { name, access });
+        self.request_change(asked, &shared, Change::Access { name, access });
     }
 
     /// Checks at the end that the zone is open again.
-    pub(super) fn judge_zone(&mut self) {
-        let access = self.checkers.history.shared().access(ZONE);
+    pub(super) fn check_zone_reopened(&mut self) {
+        let access = self.checkers.history.shared_config().access(ZONE);
         let is_open = access == Access::Open;
         let errors = &mut self.checkers.errors;
         errors.check(is_open, "a zone that was closed is opened again", || {

@@ -29,7 +29,7 @@ pub(crate) struct Clock {
 }
 
 impl Clock {
-    pub(crate) fn draw(rand: &mut Rand) -> Self {
+    pub(crate) fn random(rand: &mut Rand) -> Self {
         Self {
             offset: rand.below(1 << 40),
             rate: rand.range(1_000_000 - 500, 1_000_000 + 500),
@@ -94,7 +94,7 @@ pub(crate) enum UserAction {
 
 impl User {
     pub(crate) fn new(number: usize, servers: usize, now: u64, rand: &mut Rand) -> Self {
-        let clock = Clock::draw(rand);
+        let clock = Clock::random(rand);
         let session = number.is_multiple_of(2);
         // Some sessions also end with their connection.
         let by_connection = number.is_multiple_of(4);
@@ -115,7 +115,7 @@ impl User {
             trace: TraceId::default(),
         };
         Self {
-            client: Client::new(settings, Seed::new(rand.any()), clock.read(now)),
+            client: Client::new(settings, Seed::new(rand.next_u64()), clock.read(now)),
             clock,
             link: None,
             held: BTreeMap::new(),
@@ -129,11 +129,11 @@ impl User {
 
     /// The fences under which the program believes to hold `key` at this true moment, each with the
     /// true time until which it does.
-    pub(crate) fn beliefs(&self, key: &Key, now: u64) -> Vec<(Fence, u64)> {
+    pub(crate) fn valid_grants(&self, key: &Key, now: u64) -> Vec<(Fence, u64)> {
         let now = self.clock.read(now);
         let held = self.held.iter().filter(|(_, proof)| proof.key == *key);
         let belief = |(fence, _): (&Fence, _)| {
-            let until = self.client.belief(*fence)?.unwrap_or(HostTime::MAX);
+            let until = self.client.valid_until(*fence)?.unwrap_or(HostTime::MAX);
             (now < until).then(|| (*fence, self.clock.true_time(until)))
         };
         held.filter_map(belief).collect()
@@ -155,7 +155,7 @@ impl User {
     }
 
     /// Lets one task take a lock, renew or release one, give up a claim, or push an item.
-    pub(crate) fn decide(&mut self, rand: &mut Rand) -> Option<Input> {
+    pub(crate) fn random_input(&mut self, rand: &mut Rand) -> Option<Input> {
         if rand.below(12) == 0 {
             let push = ClientCall::Ask(self.push());
             return Some(self.call(push));
@@ -222,7 +222,7 @@ impl User {
     }
 
     /// Releases all locks, and gives up the claims in progress.
-    pub(crate) fn leave(&mut self) -> Vec<Input> {
+    pub(crate) fn release_all(&mut self) -> Vec<Input> {
         let claims = std::mem::take(&mut self.claims).into_keys();
         let mut inputs: Vec<Input> = claims.map(|call| Input::Abandon { call }).collect();
         for fence in std::mem::take(&mut self.held).into_keys() {
@@ -238,11 +238,11 @@ impl User {
         self.client.step(now, input, &mut out);
         self.client.step(now, Input::Flush, &mut out);
         out.into_iter()
-            .filter_map(|output| self.act(output))
+            .filter_map(|output| self.handle_output(output))
             .collect()
     }
 
-    fn act(&mut self, output: Output) -> Option<UserAction> {
+    fn handle_output(&mut self, output: Output) -> Option<UserAction> {
         match output {
             Output::Connect { link, server } => Some(UserAction::Connect(link, server)),
             Output::Disconnect { link } => Some(UserAction::Disconnect(link)),

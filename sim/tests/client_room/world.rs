@@ -7,7 +7,7 @@ use super::user::{Clock, User, UserAction};
 use bytes::{Bytes, BytesMut};
 use connections::SimConnection;
 use std::collections::{BTreeMap, VecDeque};
-use tenure_core::base::hash::hash64_after;
+use tenure_core::base::hash::hash64_seeded;
 use tenure_core::base::ids::{Boot, ClusterId, Fence, NodeId, Seed};
 use tenure_core::client::{Input as ToClient, LinkId};
 use tenure_core::config::{Config, Member};
@@ -25,7 +25,7 @@ const MS: u64 = 1_000_000;
 const FAULTS_END: u64 = 20_000 * MS;
 const END: u64 = 45_000 * MS;
 /// When the bytes arrive that are held back for longer than servers remember answers.
-const THAW: u64 = FAULTS_END + 70_000 * MS;
+const LATE_DELIVERY: u64 = FAULTS_END + 70_000 * MS;
 
 /// Counts what happened, so that a test can check that the faults had an effect.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
@@ -125,13 +125,13 @@ impl World {
             seen: RunStats::default(),
         };
         for at in 0..SERVERS {
-            world.after(0, Event::NodeWakes(at));
+            world.schedule_after(0, Event::NodeWakes(at));
         }
         for at in 0..USERS {
-            world.after(0, Event::UserWakes(at));
-            world.after(500 * MS, Event::Decides(at));
+            world.schedule_after(0, Event::UserWakes(at));
+            world.schedule_after(500 * MS, Event::Decides(at));
         }
-        world.after(1_000 * MS, Event::Nemesis);
+        world.schedule_after(1_000 * MS, Event::Nemesis);
         world
     }
 
@@ -150,20 +150,20 @@ impl World {
     }
 
     /// Lets all programs release their locks. Returns the locks that are still held a while later.
-    pub(crate) fn let_go(&mut self) -> Vec<String> {
+    pub(crate) fn release_all(&mut self) -> Vec<String> {
         self.is_over = true;
         for at in 0..USERS {
-            for input in self.users[at].leave() {
-                self.user(at, input);
+            for input in self.users[at].release_all() {
+                self.step_user(at, input);
             }
         }
         self.run_until(END + 10_000 * MS);
-        self.held()
+        self.held_locks()
     }
 
     /// Lets the last bytes arrive that were held back. Returns the data that was pushed twice.
-    pub(crate) fn thaw(&mut self) -> Vec<Bytes> {
-        self.run_until(THAW + 2_000 * MS);
+    pub(crate) fn deliver_held_back(&mut self) -> Vec<Bytes> {
+        self.run_until(LATE_DELIVERY + 2_000 * MS);
         self.pushed_twice()
     }
 
@@ -179,20 +179,20 @@ impl World {
             }
             let ((at, _), event) = entry.remove_entry();
             self.now = self.now.max(at);
-            self.happen(event);
+            self.handle_event(event);
         }
     }
 
-    fn after(&mut self, delay: u64, event: Event) {
-        self.at(self.now + delay, event);
+    fn schedule_after(&mut self, delay: u64, event: Event) {
+        self.schedule_at(self.now + delay, event);
     }
 
-    fn at(&mut self, when: u64, event: Event) {
+    fn schedule_at(&mut self, when: u64, event: Event) {
         self.next += 1;
         self.events.insert((when.max(self.now), self.next), event);
     }
 
-    fn happen(&mut self, event: Event) {
+    fn handle_event(&mut self, event: Event) {
         let paused = match &event {
             Event::Peer(to, ..) | Event::NodeWakes(to) => self.servers[*to].paused,
             Event::ToServer(conn, _) => self
@@ -202,7 +202,7 @@ impl World {
             _ => 0,
         };
         if paused > self.now {
-            return self.at(paused, event); // the server is paused, and so are its sockets
+            return self.schedule_at(paused, event); // the server is paused, and so are its sockets
         }
         match event {
             Event::Peer(to, from, message) => {
@@ -211,43 +211,43 @@ impl World {
                     boot: Boot::new(1),
                     message,
                 };
-                self.node(to, input);
+                self.step_node(to, input);
             }
             Event::NodeWakes(at) => {
                 if self.alarms[0][at] <= self.now {
                     self.alarms[0][at] = 0;
-                    self.node(at, Input::Tick);
+                    self.step_node(at, Input::Tick);
                 }
             }
-            Event::Connects(conn, server) => self.connects(conn, server),
-            Event::ToServer(conn, bytes) => self.asks(conn, &bytes),
-            Event::ToUser(conn, bytes) => self.receives(conn, bytes),
+            Event::Connects(conn, server) => self.on_connect(conn, server),
+            Event::ToServer(conn, bytes) => self.on_server_receive(conn, &bytes),
+            Event::ToUser(conn, bytes) => self.on_client_receive(conn, bytes),
             Event::Closes(conn) => self.close(conn),
             Event::Breaks(conn) => {
-                self.breaks(conn);
+                self.break_connection(conn);
                 self.abandon_after_break(conn.0);
             }
             Event::UserWakes(at) => {
                 if self.alarms[1][at] <= self.now {
                     self.alarms[1][at] = 0;
-                    self.user(at, ToClient::Tick);
+                    self.step_user(at, ToClient::Tick);
                 }
             }
             Event::Decides(_) if self.is_over => {}
             Event::Decides(at) => {
-                self.check_all_beliefs();
+                self.check_all_validity();
                 let delay = self.rand.range(10, 200) * MS;
-                self.after(delay, Event::Decides(at));
-                if let Some(input) = self.users[at].decide(&mut self.rand) {
-                    self.user(at, input);
+                self.schedule_after(delay, Event::Decides(at));
+                if let Some(input) = self.users[at].random_input(&mut self.rand) {
+                    self.step_user(at, input);
                 }
             }
-            Event::Nemesis => self.nemesis(),
+            Event::Nemesis => self.inject_fault(),
         }
     }
 
     /// Gives a node one input, and carries out all that follows, with a disk that takes no time.
-    fn node(&mut self, at: usize, input: Input) {
+    fn step_node(&mut self, at: usize, input: Input) {
         let mut inputs = VecDeque::from([input, Input::Flush]);
         while let Some(input) = inputs.pop_front() {
             let server = &mut self.servers[at];
@@ -262,9 +262,9 @@ impl World {
                         let server = &mut self.servers[at];
                         let mut bytes = BytesMut::new();
                         if let Some((conn, connection)) = server.connections.get_mut(&tag.conn) {
-                            connection.reply(&server.config, tag.request, &reply, &mut bytes);
+                            connection.write_reply(&server.config, tag.request, &reply, &mut bytes);
                             let conn = *conn;
-                            self.carry(conn, 1, bytes.freeze());
+                            self.transmit(conn, 1, bytes.freeze());
                         }
                     }
                     Output::Append { number, .. } => {
@@ -295,7 +295,7 @@ impl World {
             let when = server.clock.true_time(wake);
             if self.alarms[0][at] != when {
                 self.alarms[0][at] = when;
-                self.at(when, Event::NodeWakes(at));
+                self.schedule_at(when, Event::NodeWakes(at));
             }
         }
     }
@@ -308,31 +308,31 @@ impl World {
         }
         let slow = self.rand.below(100) == 0;
         let delay = self.rand.range(MS / 5, if slow { 60 * MS } else { 2 * MS });
-        self.after(delay, Event::Peer(to, from, message));
+        self.schedule_after(delay, Event::Peer(to, from, message));
     }
 
-    fn user(&mut self, at: usize, input: ToClient) {
+    fn step_user(&mut self, at: usize, input: ToClient) {
         let acts = self.users[at].step(self.now, input);
         for act in acts {
-            self.act(at, act);
+            self.apply_action(at, act);
         }
         let user = &self.users[at];
         let when = user.clock.true_time(user.client.wake_at());
         if self.alarms[1][at] != when {
             self.alarms[1][at] = when;
-            self.at(when, Event::UserWakes(at));
+            self.schedule_at(when, Event::UserWakes(at));
         }
     }
 
-    fn act(&mut self, at: usize, act: UserAction) {
+    fn apply_action(&mut self, at: usize, act: UserAction) {
         match act {
             UserAction::Connect(link, server) => {
                 self.users[at].link = Some((link, server));
                 let delay = self.rand.range(MS / 5, 3 * MS);
-                self.after(delay, Event::Connects((at, link), server));
+                self.schedule_after(delay, Event::Connects((at, link), server));
             }
-            UserAction::Disconnect(link) => self.disconnects((at, link)),
-            UserAction::Send(link, bytes) => self.carry((at, link), 0, bytes),
+            UserAction::Disconnect(link) => self.on_disconnect((at, link)),
+            UserAction::Send(link, bytes) => self.transmit((at, link), 0, bytes),
             UserAction::Believes {
                 key,
                 replayed,
@@ -341,8 +341,8 @@ impl World {
                 self.seen.grants += u64::from(fresh);
                 self.seen.extended += u64::from(!fresh);
                 self.seen.replayed += u64::from(replayed);
-                self.trace = hash64_after(self.trace, &self.now.to_le_bytes());
-                self.check_beliefs(&key);
+                self.trace = hash64_seeded(self.trace, &self.now.to_le_bytes());
+                self.check_validity(&key);
             }
             UserAction::Lost => self.seen.lost += 1,
             UserAction::SessionLost => self.seen.sessions_lost += 1,
@@ -355,34 +355,34 @@ impl World {
             let user = &mut self.users[at];
             self.seen.abandoned_beside += u64::from(user.claims_one_lock_twice());
             if let Some(input) = user.abandon(&mut self.rand) {
-                self.user(at, input);
+                self.step_user(at, input);
             }
         }
     }
 
-    fn nemesis(&mut self) {
+    fn inject_fault(&mut self) {
         if self.now >= FAULTS_END - 2_000 * MS {
             return;
         }
         let delay = self.rand.range(50, 400) * MS;
-        self.after(delay, Event::Nemesis);
+        self.schedule_after(delay, Event::Nemesis);
         let server = self.rand.index(SERVERS);
         let until = self.now + self.rand.range(100, 2_500) * MS;
-        let conns = self.in_use();
+        let conns = self.connections_in_use();
         let conn = (!conns.is_empty()).then(|| conns[self.rand.index(conns.len())]);
         let line = conn.and_then(|conn| Some((conn, self.lines.get_mut(&conn)?)));
         match (self.rand.below(12), line) {
             (0, _) => self.servers[server].paused = until,
             (1, _) => self.servers[server].alone = until,
-            (2 | 3, Some((conn, _))) => self.after(0, Event::Breaks(conn)),
+            (2 | 3, Some((conn, _))) => self.schedule_after(0, Event::Breaks(conn)),
             (4, Some((_, line))) => line.dead = until,
             (5 | 6, Some((_, line))) => line.held = line.held.max(until),
-            (7, Some((_, line))) => line.held = THAW,
+            (7, Some((_, line))) => line.held = LATE_DELIVERY,
             // Requests arrive, their answers are lost, and then the connection breaks.
             (8 | 9, Some((conn, line))) => {
                 line.mute = until;
                 let delay = self.rand.below(until - self.now);
-                self.after(delay, Event::Breaks(conn));
+                self.schedule_after(delay, Event::Breaks(conn));
             }
             _ => {
                 let user = self.rand.index(USERS);
@@ -411,14 +411,14 @@ fn server(at: usize, rand: &mut Rand) -> Server {
         boot: Boot::new(1),
         ..RecoveredState::default()
     };
-    let clock = Clock::draw(rand);
+    let clock = Clock::random(rand);
     let secrets = Secrets::new([9; 32]);
-    let (seed, floor) = (Seed::new(rand.any()), Fence::new(1));
+    let (seed, floor) = (Seed::new(rand.next_u64()), Fence::new(1));
     let now = clock.read(0);
     Server {
         node: Node::boot(
             &config,
-            InitialState::of(&config, floor),
+            InitialState::from_config(&config, floor),
             recovered,
             None,
             &secrets,

@@ -13,7 +13,7 @@ use tenure_rt::{clock, select};
 /// The number of locks that all clients compete for.
 pub(crate) const KEYS: usize = 3;
 /// How long a client tries a call.
-const PATIENCE: Duration = Duration::from_secs(8);
+const CALL_TIMEOUT: Duration = Duration::from_secs(8);
 /// The longest time of a call: the client's patience, the longest wait, and a margin.
 pub(crate) const STUCK: Duration = Duration::from_secs(30);
 
@@ -36,16 +36,16 @@ impl Shared {
     }
 
     /// Returns at the moment when the next such lock is acknowledged.
-    pub(crate) async fn next_kept(&self) {
+    pub(crate) async fn await_static_grant(&self) {
         let mut kept = self.kept.subscribe();
         kept.changed().await.expect("it is kept here");
     }
 
-    pub(crate) fn witness(&self) -> MutexGuard<'_, Recorder> {
+    pub(crate) fn recorder(&self) -> MutexGuard<'_, Recorder> {
         self.witness.lock().expect("no test panics in it")
     }
 
-    pub(crate) fn stops(&self) -> bool {
+    pub(crate) fn is_stopping(&self) -> bool {
         *self.stop.borrow()
     }
 }
@@ -54,12 +54,12 @@ pub(crate) fn key(number: usize) -> String {
     format!("contended/{number}")
 }
 
-pub(crate) fn draw_ms(from: u64, to: u64) -> Duration {
+pub(crate) fn random_ms(from: u64, to: u64) -> Duration {
     Duration::from_millis(thread_rng().gen_range(from..to))
 }
 
 /// Awaits a call, which must return in time.
-async fn ends<T>(call: impl Future<Output = T>) -> T {
+async fn await_in_time<T>(call: impl Future<Output = T>) -> T {
     let ended = clock::timeout(STUCK, call).await;
     ended.expect("no call is stuck")
 }
@@ -68,7 +68,7 @@ async fn ends<T>(call: impl Future<Output = T>) -> T {
 pub(crate) async fn contend(id: u64, shared: Shared, session: bool) {
     let mut options = Options::new(endpoints())
         .dialer(dialer())
-        .patience(PATIENCE);
+        .patience(CALL_TIMEOUT);
     if session {
         options = options.session(SessionOptions {
             ttl: Duration::from_secs(3),
@@ -78,64 +78,66 @@ pub(crate) async fn contend(id: u64, shared: Shared, session: bool) {
         });
     }
     let client = Client::connect(options).expect("its options are right");
-    while !shared.stops() {
+    while !shared.is_stopping() {
         let name = key(thread_rng().gen_range(0..KEYS));
         let reads = thread_rng().gen_bool(0.2);
         let mut request = client
             .lock(&name)
             .holder(&format!("client {id}"))
-            .wait(draw_ms(0, 4000));
+            .wait(random_ms(0, 4000));
         if !session {
-            request = request.ttl(draw_ms(1000, 4000));
+            request = request.ttl(random_ms(1000, 4000));
         }
         if reads {
             request = request.shared();
         }
-        match ends(request.acquire()).await {
+        match await_in_time(request.acquire()).await {
             Ok(guard) => hold(id, &shared, &name, reads, guard).await,
-            Err(error) => note(&shared, &error),
+            Err(error) => count_error(&shared, &error),
         }
-        clock::sleep(draw_ms(1, 50)).await;
+        clock::sleep(random_ms(1, 50)).await;
     }
 }
 
-fn until(guard: &Guard) -> HostTime {
+fn guard_deadline(guard: &Guard) -> HostTime {
     guard.until().unwrap_or(HostTime::MAX)
 }
 
 /// Holds a lock for a while, at most as long as the client believes in it.
 async fn hold(id: u64, shared: &Shared, name: &str, reads: bool, mut guard: Guard) {
-    let terms = (reads, guard.fence(), until(&guard));
-    shared.witness().granted(clock::now(), name, id, terms);
+    let terms = (reads, guard.fence(), guard_deadline(&guard));
+    shared.recorder().on_granted(clock::now(), name, id, terms);
     // Some clients hold a lock for longer than it lives without a renewal.
     let longest = if thread_rng().gen_bool(0.1) {
         8000
     } else {
         500
     };
-    let end = clock::now().plus(draw_ms(1, longest));
+    let end = clock::now().plus(random_ms(1, longest));
     loop {
         let news = select! { biased;
             news = guard.changed() => news,
             () = clock::sleep_until(end) => break,
         };
-        let until = until(&guard);
-        shared.witness().believes(clock::now(), name, id, until);
+        let until = guard_deadline(&guard);
+        shared
+            .recorder()
+            .on_validity_changed(clock::now(), name, id, until);
         if let GrantEvent::Lost(_) = news {
-            shared.witness().ended(clock::now(), name, id);
-            shared.witness().lost += 1;
+            shared.recorder().on_ended(clock::now(), name, id);
+            shared.recorder().lost += 1;
             return;
         }
     }
-    shared.witness().ended(clock::now(), name, id);
-    if let Err(error) = ends(guard.release()).await {
-        note(shared, &error);
+    shared.recorder().on_ended(clock::now(), name, id);
+    if let Err(error) = await_in_time(guard.release()).await {
+        count_error(shared, &error);
     }
 }
 
 /// Counts an error that faults can cause. Any other is a bug.
-fn note(shared: &Shared, error: &Error) {
-    let mut witness = shared.witness();
+fn count_error(shared: &Shared, error: &Error) {
+    let mut witness = shared.recorder();
     match error {
         Error::Failed(Failed::Rejected(_)) if error.is_held() => witness.refused += 1,
         Error::Failed(Failed::Rejected(rejection)) => {
@@ -152,23 +154,25 @@ fn note(shared: &Shared, error: &Error) {
 }
 
 /// Takes static locks, each with its own name, and leaves them.
-pub(crate) async fn keep(shared: Shared) {
+pub(crate) async fn take_static_locks(shared: Shared) {
     let options = Options::new(endpoints())
         .dialer(dialer())
-        .patience(PATIENCE);
+        .patience(CALL_TIMEOUT);
     let client = Client::connect(options).expect("its options are right");
     let mut number = 0;
-    while !shared.stops() {
+    while !shared.is_stopping() {
         number += 1;
         let name = format!("kept/{number}");
-        match ends(client.lock(&name).forever().try_acquire()).await {
+        match await_in_time(client.lock(&name).forever().try_acquire()).await {
             Ok(guard) => {
                 let proof = guard.leave();
-                shared.witness().kept(clock::now(), &name, proof.fence);
+                shared
+                    .recorder()
+                    .on_static_granted(clock::now(), &name, proof.fence);
                 shared.kept.send_modify(|count| *count += 1);
             }
-            Err(error) => note(&shared, &error),
+            Err(error) => count_error(&shared, &error),
         }
-        clock::sleep(draw_ms(5, 150)).await;
+        clock::sleep(random_ms(5, 150)).await;
     }
 }

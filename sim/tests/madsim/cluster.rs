@@ -54,13 +54,13 @@ pub(crate) fn endpoints() -> Vec<String> {
 
 /// The certificate authority of the cluster.
 fn authorities() -> Authorities {
-    Authorities::of(&Secrets::new(TOKEN_KEY)).expect("the key is good")
+    Authorities::from_secrets(&Secrets::new(TOKEN_KEY)).expect("the key is good")
 }
 
 /// Connects native clients. All protocols but HTTP are encrypted.
 pub(crate) fn dialer() -> Dialer {
-    let root = LocalCertificate::root(&authorities()).expect("the key is good");
-    Dialer::with(Connector::within(&root), OnLoopback::Tls)
+    let root = LocalCertificate::for_root(&authorities()).expect("the key is good");
+    Dialer::with(Connector::for_local_cluster(&root), OnLoopback::Tls)
 }
 
 /// The addresses of the servers for HTTP clients.
@@ -126,7 +126,7 @@ struct Tls {
 
 impl Tls {
     fn new() -> Self {
-        let server = LocalCertificate::server(&authorities(), Vec::new());
+        let server = LocalCertificate::for_server(&authorities(), Vec::new());
         Self {
             server: server.expect("the key is good"),
         }
@@ -137,7 +137,7 @@ impl Tls {
     }
 
     fn dialer(&self) -> Dialer {
-        Dialer::with(Connector::within(&self.server), OnLoopback::Tls)
+        Dialer::with(Connector::for_local_cluster(&self.server), OnLoopback::Tls)
     }
 }
 
@@ -159,7 +159,7 @@ async fn serve(me: NodeId, statuses: Statuses) {
 
     let (sender, inbox) = NodeSender::new();
     let handshake = PeerHandshake::new(config.clone(), incarnation, boot);
-    let (publisher, published) = tenure_host::publish(config.clone());
+    let (publisher, published) = tenure_host::config_channel(config.clone());
     let mesh = Mesh::start(
         (Contacts::default(), tls.dialer()),
         published.clone(),
@@ -168,14 +168,14 @@ async fn serve(me: NodeId, statuses: Statuses) {
         for_peers,
         sender.clone(),
     );
-    let places = ConnectionLimit::of_one(CLIENTS_MAX);
+    let places = ConnectionLimit::for_one_protocol(CLIENTS_MAX);
     let clients = native::serve(for_clients, published.clone(), sender.clone(), places);
     drop(spawn(clients));
     let served = HttpServerConfig {
         config: published,
         genesis: config.shared().encode(),
         sender,
-        places: ConnectionLimit::of_one(CLIENTS_MAX),
+        places: ConnectionLimit::for_one_protocol(CLIENTS_MAX),
         peer: String::new(),
         keyring: Keyring::new(&Secrets::new(TOKEN_KEY), "20cd".repeat(8).into(), None).into(),
         dialer: Dialer::PLAIN,
@@ -191,7 +191,7 @@ async fn serve(me: NodeId, statuses: Statuses) {
 
     let node = Node::boot(
         &config,
-        InitialState::of(&config, Fence::new(clock::since_1970().as_secs() << 20)),
+        InitialState::from_config(&config, Fence::new(clock::since_1970().as_secs() << 20)),
         recovered,
         None,
         &Secrets::new(TOKEN_KEY),
@@ -204,7 +204,7 @@ async fn serve(me: NodeId, statuses: Statuses) {
         metrics: Metrics::default(),
     };
     let audited = AuditedNode { node, steps: 0 };
-    let host = Host::new(audited, log, mesh, inbox, options).publishing(publisher);
+    let host = Host::new(audited, log, mesh, inbox, options).with_publisher(publisher);
     let status = host.status();
     {
         let mut known = statuses.lock().expect("no test panics in it");

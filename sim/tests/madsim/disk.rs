@@ -89,24 +89,24 @@ impl File {
         self.dirty.extend(atoms);
     }
 
-    fn keep(&mut self, atom: usize) {
+    fn persist_atom(&mut self, atom: usize) {
         let bytes = atom * ATOM_BYTES..(atom + 1) * ATOM_BYTES;
         self.durable[bytes.clone()].copy_from_slice(&self.cache[bytes]);
     }
 
     fn sync(&mut self) {
         for atom in std::mem::take(&mut self.dirty) {
-            self.keep(atom);
+            self.persist_atom(atom);
         }
     }
 
     /// Cuts the power. Each unsynced sector is kept if `keeps` returns true. Returns the number of
     /// lost ones.
-    fn cut(&mut self, mut keeps: impl FnMut() -> bool) -> u64 {
+    fn cut_power(&mut self, mut keeps: impl FnMut() -> bool) -> u64 {
         let mut lost = 0;
         for atom in std::mem::take(&mut self.dirty) {
             if keeps() {
-                self.keep(atom);
+                self.persist_atom(atom);
             } else {
                 lost += 1;
             }
@@ -162,7 +162,9 @@ impl Simulator for Disks {
         // All, none, or about half of the unsynced sectors survive.
         let odds = [0.0, 0.5, 1.0][rng.gen_range(0..3)];
         let segments = image.segments.values_mut();
-        let lost: u64 = segments.map(|file| file.cut(|| rng.gen_bool(odds))).sum();
+        let lost: u64 = segments
+            .map(|file| file.cut_power(|| rng.gen_bool(odds)))
+            .sum();
         let mut tally = lock(&self.tally);
         tally.cuts += 1;
         tally.atoms_lost += lost;
@@ -170,12 +172,12 @@ impl Simulator for Disks {
 }
 
 /// The counts of all disks so far.
-pub(crate) fn tally() -> DiskStats {
+pub(crate) fn disk_stats() -> DiskStats {
     *lock(&plugin::simulator::<Disks>().tally)
 }
 
 /// Sets the kind of all disks from now on.
-pub(crate) fn become_of(disk: DiskKind) {
+pub(crate) fn set_disk_kind(disk: DiskKind) {
     *lock(&plugin::simulator::<Disks>().kind) = disk;
 }
 
@@ -218,7 +220,7 @@ impl SimLog {
         (log, recovered)
     }
 
-    fn sync_takes(&mut self) -> Duration {
+    fn sync_duration(&mut self) -> Duration {
         let range = if self.slow { SLOW_SYNC_US } else { SYNC_US };
         Duration::from_micros(self.rng.gen_range(range))
     }
@@ -242,7 +244,7 @@ fn write_superblock(image: &mut Image, pending: PendingSuperblock) -> DurableSup
         image.superblock.store(at(write.offset), &write.bytes);
         image.superblock.sync();
     }
-    pending.done()
+    pending.confirm_durable()
 }
 
 fn open_superblock(image: &mut Image, identity: LogIdentity) -> DurableSuperblock {
@@ -250,7 +252,7 @@ fn open_superblock(image: &mut Image, identity: LogIdentity) -> DurableSuperbloc
         image.superblock = File::zeros(at(superblock::FILE_BYTES));
         let first = superblock::format(identity, bytes::Bytes::new());
         write_superblock(image, first);
-        let size = at(SIZES.of(SegmentNo::new(1)));
+        let size = at(SIZES.segment_bytes(SegmentNo::new(1)));
         image.segments.insert(SegmentNo::new(1), File::zeros(size));
     }
     let copies = [0, 1, 2, 3].map(|copy: usize| {
@@ -268,11 +270,11 @@ fn recover(
     durable: &DurableSuperblock,
 ) -> (RecoveredState, LogWriter, TailVerdict) {
     // These servers make no snapshots.
-    let floor = SnapshotFloor::of(durable.superblock(), Slot::new(0), Slot::new(0));
+    let floor = SnapshotFloor::from_snapshots(durable.superblock(), Slot::new(0), Slot::new(0));
     let floor = floor.expect("nothing was removed from the log");
     let mut recovery = Recovery::new(durable.superblock(), SIZES, floor);
     for (number, file) in &image.segments {
-        let read = recovery.segment(*number, &file.cache);
+        let read = recovery.read_segment(*number, &file.cache);
         read.unwrap_or_else(|damage| panic!("a power cut is no damage: {damage}"));
     }
     let tail = recovery.finish();
@@ -284,7 +286,7 @@ fn recover(
     }
     image.segments.values_mut().for_each(File::sync);
     let verdict = tail.verdict;
-    let (recovered, writer) = tail.done();
+    let (recovered, writer) = tail.confirm_durable();
     (recovered, writer, verdict)
 }
 
@@ -308,7 +310,7 @@ impl Log for SimLog {
         };
         let segment = group.map(|group| {
             let mut image = lock(&self.image);
-            let zeros = || File::zeros(at(SIZES.of(group.segment)));
+            let zeros = || File::zeros(at(SIZES.segment_bytes(group.segment)));
             let file = image.segments.entry(group.segment).or_insert_with(zeros);
             let synced = file.dirty.is_empty() || self.kind == DiskKind::Lies;
             assert!(synced, "the group before it was synced");
@@ -318,13 +320,13 @@ impl Log for SimLog {
         Ok(UnsyncedGroup {
             image: Arc::clone(&self.image),
             segment,
-            takes: self.sync_takes(),
+            takes: self.sync_duration(),
             tally: Arc::clone(&self.tally),
             kind: self.kind,
         })
     }
 
-    fn promise(&mut self, ballot: Ballot, membership: Option<Membership>) -> DiskJob<()> {
+    fn store_promise(&mut self, ballot: Ballot, membership: Option<Membership>) -> DiskJob<()> {
         let durable = self.superblock.take().expect("no change is in flight");
         let pending = durable.promise(ballot, membership);
         self.superblock = Some(write_superblock(&mut lock(&self.image), pending));
@@ -332,12 +334,12 @@ impl Log for SimLog {
     }
 
     fn load(&mut self, from: Slot, upto: Slot) -> DiskJob<Vec<Entry>> {
-        let mut plan = self.writer.index().plan(from, upto);
+        let mut plan = self.writer.index().plan_read(from, upto);
         let image = lock(&self.image);
         while let Some(piece) = plan.next_piece() {
             let file = &image.segments[&piece.segment].cache;
             let bytes = &file[at(piece.offset)..at(piece.offset + piece.len)];
-            let taken = plan.take(&piece, bytes);
+            let taken = plan.collect_entries(&piece, bytes);
             taken.unwrap_or_else(|damage| panic!("the log can be read again: {damage}"));
         }
         Box::new(|| Ok(plan.finish()))
@@ -367,7 +369,7 @@ impl SealedGroup for UnsyncedGroup {
         Ok(())
     }
 
-    fn pace(&self) -> Option<Duration> {
+    fn simulated_delay(&self) -> Option<Duration> {
         Some(self.takes)
     }
 }

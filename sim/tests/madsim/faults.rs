@@ -12,7 +12,7 @@ const LATENCY: std::ops::Range<Duration> = Duration::from_millis(1)..Duration::f
 const SLOW: std::ops::Range<Duration> = Duration::from_millis(20)..Duration::from_millis(150);
 
 /// The longest wait for the right moment of a fault.
-const PATIENCE: Duration = Duration::from_secs(2);
+const TRIGGER_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// How often each fault occurred.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
@@ -61,13 +61,13 @@ fn servers() -> std::ops::Range<usize> {
     0..usize::try_from(SERVERS).expect("there are three")
 }
 
-async fn a_while() {
+async fn sleep_randomly() {
     let ms = thread_rng().gen_range(50..2500);
     clock::sleep(Duration::from_millis(ms)).await;
 }
 
 /// Causes faults for the time `lasting`. Each one is repaired before the next.
-pub(crate) async fn trouble(
+pub(crate) async fn inject_faults(
     cluster: &Cluster,
     clients: &[NodeHandle],
     shared: &Shared,
@@ -76,22 +76,22 @@ pub(crate) async fn trouble(
     let end = clock::now().plus(lasting);
     let mut faults = FaultCounts::default();
     while clock::now() < end {
-        a_while().await;
+        sleep_randomly().await;
         match thread_rng().gen_range(0..14) {
             0..4 => kill(cluster, &mut faults).await,
-            4..6 => black_out(cluster, shared, &mut faults).await,
-            6..8 => part(cluster, &mut faults).await,
+            4..6 => kill_all_after_grant(cluster, shared, &mut faults).await,
+            6..8 => partition_pair(cluster, &mut faults).await,
             8..10 => isolate(cluster, &mut faults).await,
             10 => pause(cluster, &mut faults).await,
             11 => slow_down(&mut faults).await,
-            _ => leave_clients_alone(clients, &mut faults).await,
+            _ => disconnect_clients(clients, &mut faults).await,
         }
     }
     faults
 }
 
 /// A server for the next fault, at least in half of the cases the leader.
-fn victim(cluster: &Cluster) -> usize {
+fn pick_victim(cluster: &Cluster) -> usize {
     let any = thread_rng().gen_range(servers());
     let leader = cluster.leader().unwrap_or(any);
     if thread_rng().gen_bool(0.5) {
@@ -102,33 +102,36 @@ fn victim(cluster: &Cluster) -> usize {
 }
 
 async fn kill(cluster: &Cluster, faults: &mut FaultCounts) {
-    let victim = victim(cluster);
+    let victim = pick_victim(cluster);
     if cluster.leader() == Some(victim) {
         faults.leader_kills += 1;
     } else {
         faults.follower_kills += 1;
     }
     Handle::current().kill(cluster.machine(victim));
-    a_while().await;
+    sleep_randomly().await;
     Handle::current().restart(cluster.machine(victim));
 }
 
 /// Kills all servers at the worst moment, when a client has just learned that its static lock was
 /// granted. If a majority of disks had not synced the grant by then, the servers can't keep their
 /// promise.
-async fn black_out(cluster: &Cluster, shared: &Shared, faults: &mut FaultCounts) {
-    if clock::timeout(PATIENCE, shared.next_kept()).await.is_none() {
+async fn kill_all_after_grant(cluster: &Cluster, shared: &Shared, faults: &mut FaultCounts) {
+    if clock::timeout(TRIGGER_TIMEOUT, shared.await_static_grant())
+        .await
+        .is_none()
+    {
         return; // the cluster does not serve at present
     }
     faults.blackouts += 1;
     servers().for_each(|server| Handle::current().kill(cluster.machine(server)));
-    a_while().await;
+    sleep_randomly().await;
     servers().for_each(|server| Handle::current().restart(cluster.machine(server)));
 }
 
-async fn part(cluster: &Cluster, faults: &mut FaultCounts) {
+async fn partition_pair(cluster: &Cluster, faults: &mut FaultCounts) {
     faults.partings += 1;
-    let one = victim(cluster);
+    let one = pick_victim(cluster);
     let other = (one + thread_rng().gen_range(1..servers().len())) % servers().len();
     let (one, other) = (cluster.machine(one), cluster.machine(other));
     let both = thread_rng().gen_bool(0.5);
@@ -137,7 +140,7 @@ async fn part(cluster: &Cluster, faults: &mut FaultCounts) {
     if both {
         net.clog_link(other, one);
     }
-    a_while().await;
+    sleep_randomly().await;
     net.unclog_link(one, other);
     if both {
         net.unclog_link(other, one);
@@ -146,22 +149,22 @@ async fn part(cluster: &Cluster, faults: &mut FaultCounts) {
 
 async fn isolate(cluster: &Cluster, faults: &mut FaultCounts) {
     faults.lonely += 1;
-    let victim = cluster.machine(victim(cluster));
+    let victim = cluster.machine(pick_victim(cluster));
     let net = NetSim::current();
     match thread_rng().gen_range(0..3) {
         0 => net.clog_node(victim),
         1 => net.clog_node_in(victim),
         _ => net.clog_node_out(victim),
     }
-    a_while().await;
+    sleep_randomly().await;
     net.unclog_node(victim);
 }
 
 async fn pause(cluster: &Cluster, faults: &mut FaultCounts) {
     faults.pauses += 1;
-    let victim = cluster.machine(victim(cluster));
+    let victim = cluster.machine(pick_victim(cluster));
     Handle::current().pause(victim);
-    a_while().await;
+    sleep_randomly().await;
     Handle::current().resume(victim);
 }
 
@@ -169,18 +172,18 @@ async fn slow_down(faults: &mut FaultCounts) {
     faults.slow += 1;
     let net = NetSim::current();
     net.update_config(|config| config.send_latency = SLOW);
-    a_while().await;
+    sleep_randomly().await;
     net.update_config(|config| config.send_latency = LATENCY);
 }
 
 /// Disconnects clients for long enough that their locks are granted to others, which must not
 /// happen too early.
-async fn leave_clients_alone(clients: &[NodeHandle], faults: &mut FaultCounts) {
+async fn disconnect_clients(clients: &[NodeHandle], faults: &mut FaultCounts) {
     faults.lonely_clients += 1;
     let machine = clients[thread_rng().gen_range(0..clients.len())].id();
     let net = NetSim::current();
     net.clog_node(machine);
     clock::sleep(Duration::from_secs(5)).await;
-    a_while().await;
+    sleep_randomly().await;
     net.unclog_node(machine);
 }

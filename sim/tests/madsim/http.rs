@@ -1,7 +1,7 @@
 //! Programs that take locks over HTTP, with an ordinary HTTP library. They compute the end of each
 //! lock themselves, from the time at which they first sent the request.
 
-use crate::clients::{STUCK, Shared, draw_ms, key};
+use crate::clients::{STUCK, Shared, key, random_ms};
 use crate::cluster::http_addresses;
 use http_body_util::{BodyExt, Empty};
 use hyper::body::Bytes;
@@ -18,7 +18,7 @@ use tenure_rt::{clock, spawn};
 const TTL: Duration = Duration::from_secs(3);
 const WAIT: Duration = Duration::from_millis(1500);
 /// How long an answer may take beyond the wait for a lock. Then the client asks the next server.
-const PATIENCE: Duration = Duration::from_secs(3);
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// An answer: the HTTP status and the JSON document.
 type Answer = (u16, Value);
@@ -32,18 +32,18 @@ struct HttpClient {
 
 impl HttpClient {
     /// Asks one server. Returns nothing if no answer came in time or the connection broke.
-    async fn ask(&mut self, request: Request<Empty<Bytes>>) -> Option<Answer> {
-        let answer = clock::timeout(WAIT + PATIENCE, self.try_ask(request)).await;
+    async fn send(&mut self, request: Request<Empty<Bytes>>) -> Option<Answer> {
+        let answer = clock::timeout(WAIT + ANSWER_TIMEOUT, self.try_send(request)).await;
         let answer = answer.flatten();
         if answer.is_none() {
             self.connection = None;
             self.server = (self.server + 1) % http_addresses().len();
-            clock::sleep(draw_ms(20, 200)).await;
+            clock::sleep(random_ms(20, 200)).await;
         }
         answer
     }
 
-    async fn try_ask(&mut self, request: Request<Empty<Bytes>>) -> Option<Answer> {
+    async fn try_send(&mut self, request: Request<Empty<Bytes>>) -> Option<Answer> {
         if self.connection.as_ref().is_none_or(SendRequest::is_closed) {
             let address = http_addresses()[self.server];
             let stream = Stream::connect(address).await.ok()?;
@@ -70,22 +70,22 @@ fn request(method: Method, target: &str, header: (&str, &str)) -> Request<Empty<
 /// Takes, renews and releases locks until the run ends.
 pub(crate) async fn contend(id: u64, shared: Shared) {
     let mut browser = HttpClient::default();
-    while !shared.stops() {
+    while !shared.is_stopping() {
         let name = key(thread_rng().gen_range(0..crate::clients::KEYS));
-        let turn = turn(id, &shared, &mut browser, &name);
+        let turn = run_lock_cycle(id, &shared, &mut browser, &name);
         let ended = clock::timeout(STUCK, turn).await;
         ended.expect("no request is stuck");
-        clock::sleep(draw_ms(1, 100)).await;
+        clock::sleep(random_ms(1, 100)).await;
     }
 }
 
 /// Sends a request that is safe to repeat. If a server does not answer, asks another one.
-async fn insist(
+async fn send_with_retries(
     browser: &mut HttpClient,
     make: impl Fn() -> Request<Empty<Bytes>>,
 ) -> Option<Answer> {
     for _ in 0..2 {
-        if let Some(answer) = browser.ask(make()).await {
+        if let Some(answer) = browser.send(make()).await {
             let (status, document) = &answer;
             let expected = [200, 409, 410, 423, 429, 500, 503, 504].contains(status);
             assert!(expected, "we did no wrong: {status} {document}");
@@ -95,35 +95,37 @@ async fn insist(
     None
 }
 
-async fn turn(id: u64, shared: &Shared, browser: &mut HttpClient, name: &str) {
+async fn run_lock_cycle(id: u64, shared: &Shared, browser: &mut HttpClient, name: &str) {
     let (ttl, wait) = (TTL.as_millis(), WAIT.as_millis());
     let target = format!("/v1/locks/{name}?holder=http{id}&ttl={ttl}ms&wait={wait}ms");
     let once = format!("\"{id}-{}\"", thread_rng().r#gen::<u64>());
     let sent = clock::now();
     let acquire = || request(Method::POST, &target, ("idempotency-key", &once));
-    let Some((200, grant)) = insist(browser, acquire).await else {
-        shared.witness().refused += 1;
+    let Some((200, grant)) = send_with_retries(browser, acquire).await else {
+        shared.recorder().refused += 1;
         return;
     };
     let token = grant["token"].as_str().expect("a grant has a token");
     let fence = Fence::new(grant["fence"].as_u64().expect("a grant has a fence"));
     let terms = (false, fence, sent.plus(TTL));
-    shared.witness().granted(clock::now(), name, id, terms);
-    shared.witness().http_grants += 1;
+    shared.recorder().on_granted(clock::now(), name, id, terms);
+    shared.recorder().http_grants += 1;
     let target = format!("/v1/locks/{name}");
-    clock::sleep(draw_ms(1, 600)).await;
+    clock::sleep(random_ms(1, 600)).await;
     if thread_rng().gen_bool(0.3) {
         let sent = clock::now();
         let renew = request(Method::PATCH, &target, ("lock-token", token));
-        if let Some((200, _)) = browser.ask(renew).await {
+        if let Some((200, _)) = browser.send(renew).await {
             let until = sent.plus(TTL);
-            shared.witness().believes(clock::now(), name, id, until);
+            shared
+                .recorder()
+                .on_validity_changed(clock::now(), name, id, until);
         }
-        clock::sleep(draw_ms(1, 600)).await;
+        clock::sleep(random_ms(1, 600)).await;
     }
-    shared.witness().ended(clock::now(), name, id);
+    shared.recorder().on_ended(clock::now(), name, id);
     let release = || request(Method::DELETE, &target, ("lock-token", token));
-    if insist(browser, release).await.is_none() {
-        shared.witness().unknown += 1;
+    if send_with_retries(browser, release).await.is_none() {
+        shared.recorder().unknown += 1;
     }
 }

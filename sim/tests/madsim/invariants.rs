@@ -3,7 +3,7 @@
 use crate::clients::{self, Shared};
 use crate::cluster::{Cluster, dialer, endpoints};
 use crate::disk::{self, DiskKind, DiskStats, Disks};
-use crate::faults::{FaultCounts, trouble};
+use crate::faults::{FaultCounts, inject_faults};
 use crate::http;
 use madsim::net::NetSim;
 use madsim::runtime::{Handle, NodeHandle, Runtime};
@@ -14,7 +14,7 @@ use tenure_rt::clock;
 use tenure_rt::sync::watch;
 
 const NETWORK: &str = "[net]\nsend_latency = { start = { secs = 0, nanos = 1000000 }, end = { secs = 0, nanos = 8000000 } }\n";
-const TROUBLE: Duration = Duration::from_secs(25);
+const FAULT_DURATION: Duration = Duration::from_secs(25);
 /// The time within which everything must work again after the last fault.
 const RECOVERY: Duration = Duration::from_secs(60);
 const CLIENTS: u64 = 6;
@@ -40,7 +40,7 @@ fn run(seed: u64, disk: DiskKind) -> Outcome {
     let ran = std::thread::spawn(move || {
         let config = NETWORK.parse().expect("it is TOML");
         let mut runtime = Runtime::with_seed_and_config(seed, config);
-        runtime.set_time_limit(TROUBLE * 10);
+        runtime.set_time_limit(FAULT_DURATION * 10);
         runtime.add_simulator::<Disks>();
         runtime.block_on(scenario(disk))
     });
@@ -49,7 +49,7 @@ fn run(seed: u64, disk: DiskKind) -> Outcome {
 }
 
 async fn scenario(disk: DiskKind) -> Outcome {
-    disk::become_of(disk);
+    disk::set_disk_kind(disk);
     let cluster = Cluster::start();
     let (stop, stops) = watch::channel(false);
     let shared = Shared::new(stops);
@@ -63,9 +63,9 @@ async fn scenario(disk: DiskKind) -> Outcome {
         let machine = &machines[usize::try_from(id).expect("they are few") % machines.len()];
         programs.push(machine.spawn(http::contend(id, shared.clone())));
     }
-    programs.push(machines[0].spawn(clients::keep(shared.clone())));
+    programs.push(machines[0].spawn(clients::take_static_locks(shared.clone())));
 
-    let faults = trouble(&cluster, &machines, &shared, TROUBLE).await;
+    let faults = inject_faults(&cluster, &machines, &shared, FAULT_DURATION).await;
     stop.send(true).expect("the clients listen");
     let all = async {
         for program in programs {
@@ -74,11 +74,11 @@ async fn scenario(disk: DiskKind) -> Outcome {
     };
     let ended = clock::timeout(RECOVERY, all).await;
     ended.expect("every client comes to its end");
-    let judged = machines[0].spawn(judge(shared.clone()));
+    let judged = machines[0].spawn(check_final_state(shared.clone()));
     let judged = clock::timeout(RECOVERY, judged).await;
     judged.expect("everything is well in time").expect("it is");
 
-    let witness = shared.witness();
+    let witness = shared.recorder();
     Outcome {
         messages: NetSim::current().stat().msg_count,
         trace: witness.trace,
@@ -86,7 +86,7 @@ async fn scenario(disk: DiskKind) -> Outcome {
         http_grants: witness.http_grants,
         lost: witness.lost,
         kept: witness.kept.len(),
-        disks: disk::tally(),
+        disks: disk::disk_stats(),
         faults,
     }
 }
@@ -100,10 +100,10 @@ fn client_machine(number: u8) -> NodeHandle {
 
 /// Checks the cluster after all faults: acknowledged locks are still held, released or lost ones
 /// become free, and all servers have the same state.
-async fn judge(shared: Shared) {
+async fn check_final_state(shared: Shared) {
     let client =
         Client::connect(Options::new(endpoints()).dialer(dialer())).expect("its options are right");
-    let kept = shared.witness().kept.clone();
+    let kept = shared.recorder().kept.clone();
     for (name, fence) in kept {
         let key = Key::from_path(&name).expect("it is a path");
         let seen = client.inspect(key).await.expect("it is answered");

@@ -1,7 +1,7 @@
 //! Records what the clients believe, in one place that no fault disconnects.
 
 use std::collections::BTreeMap;
-use tenure_core::base::hash::hash64_after;
+use tenure_core::base::hash::hash64_seeded;
 use tenure_core::base::ids::Fence;
 use tenure_core::base::time::HostTime;
 
@@ -32,14 +32,14 @@ pub(crate) struct Recorder {
 
 impl Recorder {
     /// `client` received a grant.
-    pub(crate) fn granted(
+    pub(crate) fn on_granted(
         &mut self,
         now: HostTime,
         key: &str,
         client: u64,
         (shared, fence, until): (bool, Fence, HostTime),
     ) {
-        self.see(now, key, client, fence.get());
+        self.update_trace(now, key, client, fence.get());
         if until <= now {
             return; // it came after its own deadline
         }
@@ -56,8 +56,14 @@ impl Recorder {
     }
 
     /// The time until which `client` believes in its grant changed.
-    pub(crate) fn believes(&mut self, now: HostTime, key: &str, client: u64, until: HostTime) {
-        self.see(now, key, client, until.as_nanos());
+    pub(crate) fn on_validity_changed(
+        &mut self,
+        now: HostTime,
+        key: &str,
+        client: u64,
+        until: HostTime,
+    ) {
+        self.update_trace(now, key, client, until.as_nanos());
         if let Some(belief) = self.held.get_mut(&(key.to_owned(), client)) {
             belief.until = until;
         }
@@ -65,14 +71,14 @@ impl Recorder {
     }
 
     /// `client` is about to send its release, or no longer believes in its grant.
-    pub(crate) fn ended(&mut self, now: HostTime, key: &str, client: u64) {
-        self.see(now, key, client, 0);
+    pub(crate) fn on_ended(&mut self, now: HostTime, key: &str, client: u64) {
+        self.update_trace(now, key, client, 0);
         self.held.remove(&(key.to_owned(), client));
     }
 
     /// A static lock was acknowledged, and will not be released.
-    pub(crate) fn kept(&mut self, now: HostTime, key: &str, fence: Fence) {
-        self.see(now, key, 0, fence.get());
+    pub(crate) fn on_static_granted(&mut self, now: HostTime, key: &str, fence: Fence) {
+        self.update_trace(now, key, 0, fence.get());
         let old = self.kept.insert(key.to_owned(), fence);
         assert_eq!(old, None, "{key} was granted twice");
     }
@@ -88,10 +94,10 @@ impl Recorder {
         );
     }
 
-    fn see(&mut self, now: HostTime, key: &str, client: u64, what: u64) {
+    fn update_trace(&mut self, now: HostTime, key: &str, client: u64, what: u64) {
         for number in [now.as_nanos(), client, what] {
-            self.trace = hash64_after(self.trace, &number.to_le_bytes());
+            self.trace = hash64_seeded(self.trace, &number.to_le_bytes());
         }
-        self.trace = hash64_after(self.trace, key.as_bytes());
+        self.trace = hash64_seeded(self.trace, key.as_bytes());
     }
 }

@@ -1,6 +1,6 @@
 //! Clients that send the requests of `tenure bench`, and read each answer in a separate step.
 
-use super::server::PATIENCE;
+use super::server::TIMEOUT;
 use bytes::Bytes;
 use clap::ValueEnum;
 use std::net::SocketAddr;
@@ -50,7 +50,7 @@ impl Client {
         match protocol {
             Protocol::Native => Self::Native(NativeClient::connect(native, lock).into()),
             Protocol::Http => Self::Http(HttpClient {
-                connection: Http::connect(http, PATIENCE).expect("it listens"),
+                connection: Http::connect(http, TIMEOUT).expect("it listens"),
                 acquire: format!("/v1/locks/{lock}?holder=bench-{number}&wait=600s&ttl=600s"),
                 release: format!("/v1/locks/{lock}"),
                 token: None,
@@ -87,18 +87,18 @@ pub(crate) struct NativeClient {
 
 impl NativeClient {
     fn connect(address: SocketAddr, lock: String) -> Self {
-        let mut connection = Native::connect(address, PATIENCE).expect("it listens");
+        let mut connection = Native::connect(address, TIMEOUT).expect("it listens");
         let open = ClientRequest::OpenSession {
             ttl_ms: SESSION_TTL_MS,
             identifier: Bytes::new(),
             threads: false,
             grace_ms: None,
         };
-        let answered = connection.ask(
+        let answered = connection.request(
             RequestId::new(1),
             &command::RetryIdentity::None,
             &open,
-            PATIENCE,
+            TIMEOUT,
         );
         match answered.expect("it answers").message {
             ServerMessage::Decided {
@@ -127,11 +127,13 @@ impl NativeClient {
             done_through: RequestSeq::new(self.seq - 1),
         };
         let id = RequestId::new(self.seq.into());
-        self.connection.say(id, &client, &ask).expect("it is open");
+        self.connection
+            .send_request(id, &client, &ask)
+            .expect("it is open");
     }
 
     fn receive(&mut self) {
-        let received = self.connection.hear(Instant::now() + PATIENCE);
+        let received = self.connection.receive(Instant::now() + TIMEOUT);
         self.proof = match received.expect("it answers").message {
             ServerMessage::Decided {
                 answer: Answer::Granted(grant),
@@ -165,14 +167,14 @@ impl HttpClient {
     fn send(&mut self) {
         let http = &mut self.connection;
         let sent = match &self.token {
-            Some(token) => http.say("DELETE", &self.release, &[("Lock-Token", token)], ""),
-            None => http.say("POST", &self.acquire, &[], ""),
+            Some(token) => http.send_request("DELETE", &self.release, &[("Lock-Token", token)], ""),
+            None => http.send_request("POST", &self.acquire, &[], ""),
         };
         sent.expect("it is open");
     }
 
     fn receive(&mut self) {
-        let received = self.connection.hear(Instant::now() + PATIENCE);
+        let received = self.connection.receive(Instant::now() + TIMEOUT);
         let body = received.expect("it answers").json();
         if self.token.take().is_some() {
             assert_eq!(body["already"], false, "not released: {body}");

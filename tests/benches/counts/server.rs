@@ -13,7 +13,7 @@ use tenure_tests::members::wait_until;
 use tenure_tests::process::Process;
 
 /// How long the server may take to start or to answer. Valgrind slows it some fifty times.
-pub(super) const PATIENCE: Duration = Duration::from_secs(120);
+pub(super) const TIMEOUT: Duration = Duration::from_secs(120);
 
 pub(super) struct Server {
     process: Process,
@@ -45,10 +45,12 @@ impl Server {
             profiles: 0,
         };
         let is_banner = |line: &str| line.starts_with("Tenure ").then_some(());
-        server.process.line(PATIENCE, "the banner", is_banner);
+        server
+            .process
+            .wait_for_line(TIMEOUT, "the banner", is_banner);
         wait_until("the highest level", || {
-            let mut http = Http::connect(server.http(), PATIENCE).expect("it listens");
-            let answer = http.ask("GET", "/v1/server", &[], PATIENCE);
+            let mut http = Http::connect(server.http(), TIMEOUT).expect("it listens");
+            let answer = http.request("GET", "/v1/server", &[], TIMEOUT);
             let status = answer.expect("it answers").json();
             status["level"].is_u64() && status["level"] == status["program_level"]
         });
@@ -97,6 +99,6 @@ impl Server {
                 .arg(format!("--pid={}", self.process.id()))
                 .args(words),
         );
-        assert!(vgdb.end(PATIENCE).success(), "{}", vgdb.output());
+        assert!(vgdb.wait_for_exit(TIMEOUT).success(), "{}", vgdb.output());
     }
 }

@@ -9,7 +9,7 @@ use std::net::SocketAddr;
 use std::process::Command;
 use std::time::Duration;
 use tenure_tests::binary::tenure;
-use tenure_tests::loopback::own_address;
+use tenure_tests::loopback::private_address;
 use tenure_tests::members::{Members, PATIENCE, wait_until};
 
 const MEMBERS: [usize; 3] = [1, 2, 3];
@@ -81,12 +81,12 @@ pub(crate) fn run(options: &Options, mut report: impl FnMut(Row)) {
 /// Starts servers that call each other through relays. Returns them with the leader's address for
 /// clients.
 fn start(round_trip: Duration) -> (Members, SocketAddr) {
-    let (mut members, relay_ip) = (Members::new(MEMBERS.len()), own_address());
+    let (mut members, relay_ip) = (Members::new(MEMBERS.len()), private_address());
     let relays = MEMBERS.map(|member| SocketAddr::new(relay_ip, members.peer(member).port()));
     members.start_all();
     for (member, relay) in MEMBERS.into_iter().zip(relays) {
         relay::start(relay, members.peer(member), round_trip / 2);
-        members.operate(&["set"], &[&member.to_string(), &format!("peer={relay}")]);
+        members.run_member_command(&["set"], &[&member.to_string(), &format!("peer={relay}")]);
     }
     for member in MEMBERS {
         wait_until("a server has stored the relays", || {
@@ -98,7 +98,7 @@ fn start(round_trip: Duration) -> (Members, SocketAddr) {
     // A server keeps its connections, and first tries the addresses in its own file.
     MEMBERS.into_iter().for_each(|member| members.kill(member));
     for member in MEMBERS {
-        let text = members.listening(member);
+        let text = members.listen_config(member);
         fs::write(members.config_file(member), text).expect("the file can be written");
     }
     members.start_all();

@@ -1,6 +1,6 @@
 //! The servers of a measurement, and what they and the kernel report about them.
 
-use super::connection::{Connection, PATIENCE};
+use super::connection::{Connection, TIMEOUT};
 use serde_json::Value;
 use std::net::SocketAddr;
 use std::process::{self, Command};
@@ -81,13 +81,13 @@ impl Server {
     }
 
     pub(super) fn connect_http(&self) -> Http {
-        Http::connect(self.http, PATIENCE).expect("it listens")
+        Http::connect(self.http, TIMEOUT).expect("it listens")
     }
 
     /// The answer to `GET /v1/server`, or null while the server starts.
     pub(super) fn status(&self) -> Value {
-        let http = Http::connect(self.http, PATIENCE);
-        let answer = http.and_then(|mut http| http.ask("GET", "/v1/server", &[], PATIENCE));
+        let http = Http::connect(self.http, TIMEOUT);
+        let answer = http.and_then(|mut http| http.request("GET", "/v1/server", &[], TIMEOUT));
         let answer = answer.ok().filter(|answer| answer.status == 200);
         answer.map_or(Value::Null, |answer| answer.json())
     }
@@ -123,7 +123,7 @@ pub(super) fn count(status: &Value, name: &str) -> u64 {
 }
 
 fn poll<T>(what: &str, find: impl Fn() -> Option<T>) -> T {
-    let until = Instant::now() + PATIENCE;
+    let until = Instant::now() + TIMEOUT;
     loop {
         if let Some(found) = find() {
             return found;

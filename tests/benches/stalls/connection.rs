@@ -13,7 +13,7 @@ use tenure_core::wire::codes;
 use tenure_tests::native::Native;
 
 /// How long a server may need for anything. A build that stalls shall still give figures.
-pub(super) const PATIENCE: Duration = Duration::from_secs(120);
+pub(super) const TIMEOUT: Duration = Duration::from_secs(120);
 /// The most requests of a pipeline without an answer.
 const OPEN_MAX: usize = 512;
 
@@ -25,7 +25,7 @@ pub(super) struct Connection {
 impl Connection {
     /// An empty `zone` is the default one.
     pub(super) fn open(address: SocketAddr, zone: &str) -> Self {
-        let native = Native::connect(address, PATIENCE).expect("it listens");
+        let native = Native::connect(address, TIMEOUT).expect("it listens");
         Self {
             native: native.in_zone(zone),
             last_id: 0,
@@ -33,15 +33,15 @@ impl Connection {
     }
 
     pub(super) fn ping(&mut self) {
-        self.native.ping(PATIENCE).expect("it answers");
+        self.native.ping(TIMEOUT).expect("it answers");
     }
 
     /// Repeats a request until the server serves it. Returns the final answer.
     pub(super) fn call(&mut self, ask: &ClientRequest) -> ServerMessage {
-        let until = Instant::now() + PATIENCE;
+        let until = Instant::now() + TIMEOUT;
         loop {
             let id = self.next_id();
-            let answered = self.native.ask(id, &RetryIdentity::None, ask, PATIENCE);
+            let answered = self.native.request(id, &RetryIdentity::None, ask, TIMEOUT);
             let message = answered.expect("it answers").message;
             if is_served(&message) {
                 return message;
@@ -57,7 +57,7 @@ impl Connection {
         mut requests: impl Iterator<Item = (RetryIdentity, ClientRequest)>,
     ) -> Option<ServerMessage> {
         let (mut open, mut last) = (BTreeMap::new(), None);
-        let mut until = Instant::now() + PATIENCE;
+        let mut until = Instant::now() + TIMEOUT;
         loop {
             if open.len() <= OPEN_MAX / 2 {
                 open.extend(self.send(requests.by_ref().take(OPEN_MAX / 2)));
@@ -65,10 +65,10 @@ impl Connection {
             if open.is_empty() {
                 return last;
             }
-            let heard = self.native.hear(until).expect("it serves requests");
+            let heard = self.native.receive(until).expect("it serves requests");
             match open.remove(&heard.id) {
                 Some(request) if !is_served(&heard.message) => open.extend(self.send([request])),
-                Some(_) => (last, until) = (Some(heard.message), Instant::now() + PATIENCE),
+                Some(_) => (last, until) = (Some(heard.message), Instant::now() + TIMEOUT),
                 None => {} // the end of a wait
             }
         }
@@ -83,7 +83,7 @@ impl Connection {
     ) -> u32 {
         let (mut open, mut served) = (self.send(asks.map(plain)).len(), 0);
         while open > 0 {
-            let message = match self.native.hear(until) {
+            let message = match self.native.receive(until) {
                 Err(error) if error.kind() == ErrorKind::TimedOut => break,
                 heard => heard.expect("it keeps the connection").message,
             };

@@ -1,7 +1,7 @@
 //! The longest round, elections and memory, while a large state gets heavy requests of each kind.
 
 use super::cluster::{Cluster, Server};
-use super::connection::PATIENCE;
+use super::connection::TIMEOUT;
 use super::populate::{self, LIMITED, State, TAINTED, UNSELECTED, lock, set_tenant_limit};
 use super::probe::{self, Peaks};
 use super::requests::{
@@ -243,9 +243,11 @@ impl<'a> Table<'a> {
         let mut connections: Vec<_> = (0..at_once).map(|_| leader.connect_http()).collect();
         let many = move |until| {
             for http in &mut connections {
-                http.say("GET", target, &[], "").expect("it reads");
+                http.send_request("GET", target, &[], "").expect("it reads");
             }
-            let answers = connections.iter_mut().filter_map(|it| it.hear(until).ok());
+            let answers = connections
+                .iter_mut()
+                .filter_map(|it| it.receive(until).ok());
             answers.filter(is_served).count() as u32
         };
         self.one_and_many(name, state, || get(cluster, target), many);
@@ -330,10 +332,12 @@ impl<'a> Table<'a> {
 
 /// Repeats a request until the leader serves it.
 fn get(cluster: &Cluster, target: &str) {
-    let until = Instant::now() + PATIENCE;
+    let until = Instant::now() + TIMEOUT;
     loop {
         let mut http = cluster.leader().connect_http();
-        let answer = http.ask("GET", target, &[], PATIENCE).expect("it answers");
+        let answer = http
+            .request("GET", target, &[], TIMEOUT)
+            .expect("it answers");
         if is_served(&answer) {
             return;
         }

@@ -1,7 +1,7 @@
 //! The answer times of a quiet client, alone and beside hostile neighbours in another zone.
 
 use super::cluster::Cluster;
-use super::connection::PATIENCE;
+use super::connection::TIMEOUT;
 use super::populate::{self, LIMITED, State, set_tenant_limit};
 use super::probe::LoadEnd;
 use super::requests::{claim, key, lease, proof_of, push, sort_locks, take};
@@ -30,17 +30,17 @@ type Neighbour = (
 
 const NEIGHBOURS: [Neighbour; 5] = [
     ("none", |cluster, _, options| {
-        beside(cluster, || thread::sleep(options.load_time()))
+        measure_beside(cluster, || thread::sleep(options.load_time()))
     }),
     ("sorted lists", sorted_lists),
     ("backlog behind a limit", backlog),
     ("mass expiry", |cluster, state, options| {
         state.let_leases_expire(cluster, options.many());
-        beside(cluster, || state.wait_until_idle(cluster))
+        measure_beside(cluster, || state.wait_until_idle(cluster))
     }),
     ("large session closes", |cluster, state, options| {
         let close = populate::open_large_session(cluster, options.many());
-        beside(cluster, || {
+        measure_beside(cluster, || {
             close();
             state.wait_until_idle(cluster);
         })
@@ -49,7 +49,7 @@ const NEIGHBOURS: [Neighbour; 5] = [
 
 pub(super) fn run(cluster: &Cluster, state: &State, options: &Options, print: Print<'_>) {
     let mut http = cluster.leader().connect_http();
-    let made = http.ask("PUT", &format!("/v1/zones/{QUIET_ZONE}"), &[], PATIENCE);
+    let made = http.request("PUT", &format!("/v1/zones/{QUIET_ZONE}"), &[], TIMEOUT);
     let made = made.expect("it answers");
     assert!(matches!(made.status, 200 | 201), "{made:?}");
     let mut results = NEIGHBOURS.map(|_| (Vec::<Duration>::new(), 0));
@@ -84,7 +84,7 @@ pub(super) fn run(cluster: &Cluster, state: &State, options: &Options, print: Pr
 
 fn sorted_lists(cluster: &Cluster, _: &State, options: &Options) -> Vec<Duration> {
     let (leader, until) = (cluster.leader(), Instant::now() + options.load_time());
-    beside(cluster, || {
+    measure_beside(cluster, || {
         while Instant::now() < until {
             let lists = iter::repeat_n(sort_locks(PAGE_MAX), options.at_once as usize);
             leader.connect().burst(lists, until);
@@ -107,7 +107,7 @@ fn backlog(cluster: &Cluster, _: &State, options: &Options) -> Vec<Duration> {
             }
         }
     };
-    let times = beside(cluster, || {
+    let times = measure_beside(cluster, || {
         thread::scope(|scope| (0..WORKERS).for_each(|_| drop(scope.spawn(work))));
     });
     leader.connect().call(&set_tenant_limit(1));
@@ -115,7 +115,7 @@ fn backlog(cluster: &Cluster, _: &State, options: &Options) -> Vec<Duration> {
 }
 
 /// The times of the quiet client's requests while `neighbour` runs.
-fn beside(cluster: &Cluster, neighbour: impl FnOnce()) -> Vec<Duration> {
+fn measure_beside(cluster: &Cluster, neighbour: impl FnOnce()) -> Vec<Duration> {
     let mut connection = cluster.leader().connect_to_zone(QUIET_ZONE);
     let end = &LoadEnd::default();
     let quiet_client = move || {
@@ -135,7 +135,7 @@ fn beside(cluster: &Cluster, neighbour: impl FnOnce()) -> Vec<Duration> {
             if let Some(proof) = proof_of(timed(&claim)) {
                 timed(&ClientRequest::release(proof));
             }
-            if end.has_come() {
+            if end.is_reached() {
                 break;
             }
         }

@@ -55,7 +55,7 @@ impl LoadEnd {
         load()
     }
 
-    pub(super) fn has_come(&self) -> bool {
+    pub(super) fn is_reached(&self) -> bool {
         self.0.load(Ordering::Relaxed)
     }
 }
@@ -95,7 +95,7 @@ fn watch_pings(server: &Server, mut ping: impl FnMut(), pause: Duration, end: &L
         let silent = began.elapsed();
         let busy = silent.saturating_sub(waited() - waited_before);
         (peaks.silent, peaks.busy) = (peaks.silent.max(silent), peaks.busy.max(busy));
-        if end.has_come() {
+        if end.is_reached() {
             return peaks;
         }
         thread::sleep(pause);
@@ -105,7 +105,7 @@ fn watch_pings(server: &Server, mut ping: impl FnMut(), pause: Duration, end: &L
 fn watch_memory(servers: &[Server], base_mb: &[f64], end: &LoadEnd) -> Peaks {
     let mut peaks = Peaks::default();
     loop {
-        let is_last = end.has_come();
+        let is_last = end.is_reached();
         for (server, base_mb) in servers.iter().zip(base_mb) {
             peaks.memory_mb = peaks.memory_mb.max(server.memory_mb() - base_mb);
         }

@@ -17,13 +17,13 @@ fn assert_refused(output: &Output, code: i32, cause: &str) {
 
 fn assert_no_restore(members: &Members, backup: &Path, cause: &str) {
     let mut server = Process::start(members.command(1).arg("--restore").arg(backup));
-    assert_eq!(server.end(PATIENCE).code(), Some(78));
-    server.line(PATIENCE, cause, |line| line.contains(cause).then_some(()));
+    assert_eq!(server.wait_for_exit(PATIENCE).code(), Some(78));
+    server.wait_for_line(PATIENCE, cause, |line| line.contains(cause).then_some(()));
 }
 
 #[test]
 fn a_failed_save_leaves_the_last_backup_and_a_damaged_one_is_not_restored() {
-    let mut old = Members::found(1);
+    let mut old = Members::bootstrap(1);
     let (file, _) = save(&old, ["--endpoints", &old.client(1).to_string()]);
     let (bytes, data) = (fs::read(&file).expect("it is there"), old.data(1));
     let from_data = ["save", "--data", data.to_str().expect("it is text")];
@@ -66,7 +66,7 @@ fn a_failed_save_leaves_the_last_backup_and_a_damaged_one_is_not_restored() {
 
 #[test]
 fn a_restore_needs_a_token_key_and_says_if_it_is_another_one() {
-    let mut old = Members::found(1);
+    let mut old = Members::bootstrap(1);
     let (file, _) = save(&old, ["--endpoints", &old.client(1).to_string()]);
     old.kill(1);
     let warning = "The token key is not that of the backup";
@@ -76,7 +76,9 @@ fn a_restore_needs_a_token_key_and_says_if_it_is_another_one() {
     assert!(other.output().contains(warning));
 
     fs::remove_dir_all(old.data(1)).expect("it is there");
-    let without_key = old.listening(1).replace("token_key = \"token.key\"\n", "");
+    let without_key = old
+        .listen_config(1)
+        .replace("token_key = \"token.key\"\n", "");
     fs::write(old.config_file(1), without_key).expect("there is room");
     assert_no_restore(&old, &file, "a backup has no token key");
 }
@@ -98,7 +100,7 @@ fn a_backup_that_fails_for_lost_servers_names_the_next_source() {
 /// For the commands, a log that was written tomorrow is the same as a clock that was set back.
 #[test]
 fn a_backup_from_the_future_is_restored_only_after_its_age_is_set() {
-    let mut old = Members::found(1);
+    let mut old = Members::bootstrap(1);
     old.kill(1);
     let data = old.data(1);
     let tomorrow = SystemTime::now() + Duration::from_hours(24);
@@ -120,7 +122,7 @@ fn a_backup_from_the_future_is_restored_only_after_its_age_is_set() {
 
 #[test]
 fn standard_output_gets_a_whole_backup_or_nothing() {
-    let mut old = Members::found(1);
+    let mut old = Members::bootstrap(1);
     let (file, endpoint) = (old.path().join("saved"), old.client(1).to_string());
     let data = old.data(1).to_string_lossy().into_owned();
     let to_stdout = |from: [&str; 2]| snapshot(&["save", from[0], from[1]], Path::new("-"));

@@ -1,7 +1,9 @@
 //! An HTTP client that sends an `Idempotency-Key` with each request.
 
 use super::pauses::OFFER;
-use super::{AcquireOutcome, Claim, Grant, PATIENCE, Released, Servers, TRY, ids};
+use super::{
+    ATTEMPT_TIMEOUT, AcquireOutcome, Claim, Grant, REQUEST_TIMEOUT, Released, Servers, ids,
+};
 use crate::http_oracle::{HttpOracle, KnownOutcome, is_final, slot};
 use crate::oracle::Arrival;
 use std::fmt::Write as _;
@@ -16,7 +18,7 @@ use tenure_core::wire::codes;
 use tenure_tests::http::{Http, Response};
 
 /// Longer than a server waits for the log.
-const LONG_TRY: Duration = Duration::from_secs(13);
+const LONG_ATTEMPT_TIMEOUT: Duration = Duration::from_secs(13);
 
 /// An HTTP client.
 #[derive(Debug)]
@@ -71,26 +73,32 @@ impl HttpClient {
         format!("{:016x}{:016x}", self.ids.next(), self.ids.next())
     }
 
-    fn once(&mut self, wanted: &RepeatableRequest) -> io::Result<Response> {
-        let answer = self.ask(wanted);
+    fn attempt(&mut self, wanted: &RepeatableRequest) -> io::Result<Response> {
+        let answer = self.request(wanted);
         if wanted.method == "POST" {
-            self.told.tried(&wanted.key, answer.as_ref().ok());
+            self.told.record_attempt(&wanted.key, answer.as_ref().ok());
         }
         if let Some(slot) = answer.as_ref().ok().and_then(slot) {
-            self.told.heard_at(slot);
-            self.servers.pauses.answered(self.server(), Instant::now());
+            self.told.record_slot(slot);
+            self.servers
+                .pauses
+                .record_answer(self.server(), Instant::now());
         }
         answer
     }
 
-    fn ask(&mut self, wanted: &RepeatableRequest) -> io::Result<Response> {
+    fn request(&mut self, wanted: &RepeatableRequest) -> io::Result<Response> {
         // Some requests wait until the server gives up, and so do clients that know no other
         // server.
         let is_patient = self.servers.http.len() == 1 || self.ids.below(8) == 0;
-        let patience = if is_patient { LONG_TRY } else { TRY };
+        let patience = if is_patient {
+            LONG_ATTEMPT_TIMEOUT
+        } else {
+            ATTEMPT_TIMEOUT
+        };
         let mut conn = match self.conn.take() {
             Some(conn) => conn,
-            None => Http::connect(self.server(), TRY)?,
+            None => Http::connect(self.server(), ATTEMPT_TIMEOUT)?,
         };
         let headers = [
             ("Idempotency-Key", &*wanted.key),
@@ -100,31 +108,33 @@ impl HttpClient {
             .into_iter()
             .filter(|(_, value)| !value.is_empty())
             .collect();
-        let response = conn.ask(wanted.method, &wanted.target, &headers, patience)?;
+        let response = conn.request(wanted.method, &wanted.target, &headers, patience)?;
         self.conn = Some(conn);
         Ok(response)
     }
 
-    /// Changes to another server.
-    fn turn(&mut self) {
+    fn switch_server(&mut self) {
         self.conn = None;
         self.at += 1;
     }
 
     /// Repeats a request until it is answered. Also returns whether the first try was answered.
     /// Gives up some claims that certainly had no effect so far.
-    fn persist(&mut self, wanted: &RepeatableRequest) -> Result<(Response, bool), String> {
-        let until = Instant::now() + PATIENCE;
+    fn retry_until_answered(
+        &mut self,
+        wanted: &RepeatableRequest,
+    ) -> Result<(Response, bool), String> {
+        let until = Instant::now() + REQUEST_TIMEOUT;
         let mut is_first = true;
         loop {
-            let why = match self.once(wanted) {
+            let why = match self.attempt(wanted) {
                 Ok(response) if is_final(&response) => return Ok((response, is_first)),
-                Ok(response) if self.gives_up(wanted) => return Ok((response, false)),
+                Ok(response) if self.should_give_up(wanted) => return Ok((response, false)),
                 Ok(response) => format!("{response:?}"),
                 Err(error) => error.to_string(),
             };
             is_first = false;
-            self.turn();
+            self.switch_server();
             if Instant::now() > until {
                 let name = &self.name;
                 return Err(format!("{name}: {wanted:?}: {why}"));
@@ -133,13 +143,13 @@ impl HttpClient {
         }
     }
 
-    fn gives_up(&mut self, wanted: &RepeatableRequest) -> bool {
+    fn should_give_up(&mut self, wanted: &RepeatableRequest) -> bool {
         let is_undone =
-            wanted.method == "POST" && self.told.fate(&wanted.key) == KnownOutcome::NotDone;
+            wanted.method == "POST" && self.told.outcome(&wanted.key) == KnownOutcome::NotDone;
         is_undone && (self.servers.http.len() == 1 || self.ids.below(2) == 0)
     }
 
-    fn claiming(&mut self, claim: &Claim) -> RepeatableRequest {
+    fn claim_request(&mut self, claim: &Claim) -> RepeatableRequest {
         let key = self.key();
         RepeatableRequest {
             method: "POST",
@@ -152,22 +162,22 @@ impl HttpClient {
 
     /// Queues a claim that stays until its timeout. Returns its ticket.
     pub(crate) fn queue(&mut self, claim: &Claim) -> Result<(u64, RepeatableRequest), String> {
-        let wanted = self.claiming(claim);
-        let (response, _) = self.persist(&wanted.without_waiting())?;
+        let wanted = self.claim_request(claim);
+        let (response, _) = self.retry_until_answered(&wanted.without_waiting())?;
         let ticket = ticket_of(&response).filter(|_| response.status == 202);
         let ticket = ticket.ok_or_else(|| format!("no ticket: {response:?}"))?;
         Ok((ticket, wanted))
     }
 
     /// Repeats a request until it is answered.
-    pub(crate) fn come_back(
+    pub(crate) fn resume_claim(
         &mut self,
         claim: &Claim,
         wanted: &RepeatableRequest,
     ) -> AcquireOutcome {
         let sent = Instant::now();
-        match self.persist(wanted) {
-            Ok((response, _)) => http_ended(&claim.key, &response, None, false, sent),
+        match self.retry_until_answered(wanted) {
+            Ok((response, _)) => acquire_outcome(&claim.key, &response, None, false, sent),
             Err(why) => AcquireOutcome::NoAnswer(why),
         }
     }
@@ -179,12 +189,12 @@ impl HttpClient {
         claim: &Claim,
         ticket_first: bool,
     ) -> (AcquireOutcome, RepeatableRequest) {
-        let wanted = self.claiming(claim);
+        let wanted = self.claim_request(claim);
         let sent = Instant::now();
         let mut ticket = None;
         let mut is_first = true;
         if ticket_first {
-            match self.persist(&wanted.without_waiting()) {
+            match self.retry_until_answered(&wanted.without_waiting()) {
                 Ok((response, first)) if response.status == 202 => {
                     ticket = (slot(&response).filter(|_| first)).zip(ticket_of(&response));
                     is_first = false;
@@ -192,23 +202,23 @@ impl HttpClient {
                 // The claim may have waited all the same, since a busy server may report only the
                 // end.
                 Ok((response, _)) => {
-                    let ended = http_ended(&claim.key, &response, None, false, sent);
+                    let ended = acquire_outcome(&claim.key, &response, None, false, sent);
                     return (ended, wanted);
                 }
                 Err(why) => return (AcquireOutcome::NoAnswer(why), wanted),
             }
         }
-        let ended = match self.persist(&wanted) {
+        let ended = match self.retry_until_answered(&wanted) {
             Ok((response, first)) => {
                 // Other claims go ahead if the client or its server is away, or does not answer an
                 // offer in time.
                 let was_there = first
                     && sent.elapsed() < OFFER
-                    && self.servers.pauses.had_none(self.server(), sent);
+                    && self.servers.pauses.has_no_pause_since(self.server(), sent);
                 let ticket = ticket.filter(|_| was_there);
                 // Without a ticket it is unknown whether the claim waited.
                 let known = is_first && first && claim.wait.is_zero();
-                http_ended(&claim.key, &response, ticket, known, sent)
+                acquire_outcome(&claim.key, &response, ticket, known, sent)
             }
             Err(why) => AcquireOutcome::NoAnswer(why),
         };
@@ -216,18 +226,18 @@ impl HttpClient {
     }
 
     /// Repeats the request at another server. `None` if that does not answer now.
-    pub(crate) fn again(
+    pub(crate) fn repeat_elsewhere(
         &mut self,
         claim: &Claim,
         wanted: &RepeatableRequest,
     ) -> Option<AcquireOutcome> {
-        self.turn();
+        self.switch_server();
         let sent = Instant::now();
-        let response = self.once(wanted).ok()?;
-        is_final(&response).then(|| http_ended(&claim.key, &response, None, false, sent))
+        let response = self.attempt(wanted).ok()?;
+        is_final(&response).then(|| acquire_outcome(&claim.key, &response, None, false, sent))
     }
 
-    fn about(
+    fn grant_request(
         &mut self,
         method: &'static str,
         grant: &Grant,
@@ -244,11 +254,11 @@ impl HttpClient {
     /// Releases a lock. With `twice` it repeats the request at another server, whose answer must be
     /// the same.
     pub(crate) fn release(&mut self, grant: &Grant, twice: bool) -> Result<Released, String> {
-        let wanted = self.about("DELETE", grant, "");
-        let first = http_released(&self.persist(&wanted)?.0)?;
+        let wanted = self.grant_request("DELETE", grant, "");
+        let first = http_released(&self.retry_until_answered(&wanted)?.0)?;
         if twice {
-            self.turn();
-            let second = http_released(&self.persist(&wanted)?.0)?;
+            self.switch_server();
+            let second = http_released(&self.retry_until_answered(&wanted)?.0)?;
             if first != second {
                 return Err(format!("a retried release: {first:?}, then {second:?}"));
             }
@@ -258,19 +268,19 @@ impl HttpClient {
 
     /// Releases a lock with a single try. Returns what is known about its outcome.
     pub(crate) fn release_once(&mut self, grant: &Grant) -> KnownOutcome {
-        let wanted = self.about("DELETE", grant, "");
-        let answer = self.once(&wanted).ok();
+        let wanted = self.grant_request("DELETE", grant, "");
+        let answer = self.attempt(&wanted).ok();
         if !answer.as_ref().is_some_and(is_final) {
-            self.turn();
+            self.switch_server();
         }
         KnownOutcome::default().after(answer.as_ref())
     }
 
     /// Renews a lease. Returns when the request was sent, if it succeeded.
     pub(crate) fn renew(&mut self, grant: &Grant) -> Result<Option<Instant>, String> {
-        let wanted = self.about("PATCH", grant, "");
+        let wanted = self.grant_request("PATCH", grant, "");
         let sent = Instant::now();
-        let (response, _) = self.persist(&wanted)?;
+        let (response, _) = self.retry_until_answered(&wanted)?;
         Ok((response.status == 200).then_some(sent))
     }
 
@@ -281,13 +291,14 @@ impl HttpClient {
         grant: &Grant,
         ttl: Duration,
     ) -> Result<KnownOutcome, String> {
-        let wanted = self.about("PATCH", grant, &format!("?ttl={}ms", ttl.as_millis() * 10));
-        let answer = self.once(&wanted).ok();
+        let wanted =
+            self.grant_request("PATCH", grant, &format!("?ttl={}ms", ttl.as_millis() * 10));
+        let answer = self.attempt(&wanted).ok();
         if !answer.as_ref().is_some_and(is_final) {
-            self.turn();
+            self.switch_server();
         }
         let fate = KnownOutcome::default().after(answer.as_ref());
-        let lock = self.look(&grant.key)?.json();
+        let lock = self.inspect(&grant.key)?.json();
         let holders = lock["holders"].as_array().into_iter().flatten();
         let mut own = holders.filter(|held| held["fence"] == grant.fence);
         let remaining = own.next().and_then(|held| held["remaining_ms"].as_u64());
@@ -304,7 +315,7 @@ impl HttpClient {
     }
 
     /// Reads the state of a lock, and records it.
-    pub(crate) fn look(&mut self, key: &str) -> Result<Response, String> {
+    pub(crate) fn inspect(&mut self, key: &str) -> Result<Response, String> {
         let newest = self.told.newest();
         let wanted = RepeatableRequest {
             method: "GET",
@@ -312,8 +323,8 @@ impl HttpClient {
             key: String::new(),
             token: String::new(),
         };
-        let (response, _) = self.persist(&wanted)?;
-        self.told.read(key, &response, newest)?;
+        let (response, _) = self.retry_until_answered(&wanted)?;
+        self.told.record_read(key, &response, newest)?;
         Ok(response)
     }
 }
@@ -338,7 +349,7 @@ fn ticket_of(response: &Response) -> Option<u64> {
     response.json()["ticket"].as_str()?.parse().ok()
 }
 
-fn http_ended(
+fn acquire_outcome(
     key: &str,
     response: &Response,
     ticket: Option<(u64, u64)>,

@@ -1,8 +1,8 @@
 //! A native client with a session or with request identifiers.
 
 use super::{
-    AcquireOutcome, Claim, Grant, PATIENCE, Released, SESSION_TTL, Servers, TRY, ids, is_passing,
-    trusted,
+    ATTEMPT_TIMEOUT, AcquireOutcome, Claim, Grant, REQUEST_TIMEOUT, Released, SESSION_TTL, Servers,
+    ids, is_transient, usable_ttl,
 };
 use crate::oracle::Arrival;
 use std::io;
@@ -74,20 +74,25 @@ impl NativeClient {
     pub(crate) fn session_until(&self) -> Option<Instant> {
         match self.known {
             Identification::ByKeys => None,
-            Identification::BySession { alive, .. } => Some(alive + trusted(SESSION_TTL)),
+            Identification::BySession { alive, .. } => Some(alive + usable_ttl(SESSION_TTL)),
         }
     }
 
     fn connected(&mut self, until: Instant) -> io::Result<&mut Native> {
         if self.conn.is_none() {
             let left = until.saturating_duration_since(Instant::now());
-            let mut conn = Native::connect(self.server(), TRY.min(left))?;
+            let mut conn = Native::connect(self.server(), ATTEMPT_TIMEOUT.min(left))?;
             if let Identification::BySession { id, secret, .. } = self.known {
                 let resume = ClientRequest::Resume {
                     session: id,
                     secret,
                 };
-                let message = conn.ask(RequestId::new(1), &RetryIdentity::None, &resume, TRY)?;
+                let message = conn.request(
+                    RequestId::new(1),
+                    &RetryIdentity::None,
+                    &resume,
+                    ATTEMPT_TIMEOUT,
+                )?;
                 if !matches!(message.message, ServerMessage::Resumed { .. }) {
                     return Err(io::Error::other(format!("not resumed: {message:?}")));
                 }
@@ -98,25 +103,27 @@ impl NativeClient {
     }
 
     /// Repeats a request until it is answered. Also returns whether the first try was answered.
-    fn persist(
+    fn retry_until_answered(
         &mut self,
         id: RequestId,
         client: &RetryIdentity,
         ask: &ClientRequest,
     ) -> Result<(Answers, bool), String> {
-        let until = Instant::now() + PATIENCE;
+        let until = Instant::now() + REQUEST_TIMEOUT;
         let mut is_first = true;
         loop {
             let asked = self
                 .connected(until)
-                .and_then(|conn| conn.ask(id, client, ask, TRY));
+                .and_then(|conn| conn.request(id, client, ask, ATTEMPT_TIMEOUT));
             let why = match asked {
                 Ok(answered) => match &answered.message {
-                    ServerMessage::Rejected(Rejection { code, .. }) if is_passing(*code) => {
+                    ServerMessage::Rejected(Rejection { code, .. }) if is_transient(*code) => {
                         format!("{:?}", answered.message)
                     }
                     _ => {
-                        self.servers.pauses.answered(self.server(), Instant::now());
+                        self.servers
+                            .pauses
+                            .record_answer(self.server(), Instant::now());
                         return Ok((answered, is_first));
                     }
                 },
@@ -161,7 +168,7 @@ impl NativeClient {
             threads: false,
             grace_ms: None,
         };
-        match self.persist(id, &client, &ask)?.0.message {
+        match self.retry_until_answered(id, &client, &ask)?.0.message {
             ServerMessage::Decided {
                 answer: Answer::SessionOpened { session, .. },
                 token: Some(secret),
@@ -190,7 +197,11 @@ impl NativeClient {
         let id = self.id();
         let sent = Instant::now();
         let ask = ClientRequest::KeepAlive { session };
-        match self.persist(id, &RetryIdentity::None, &ask)?.0.message {
+        match self
+            .retry_until_answered(id, &RetryIdentity::None, &ask)?
+            .0
+            .message
+        {
             ServerMessage::Decided {
                 answer: Answer::KeptAlive { .. },
                 ..
@@ -214,12 +225,13 @@ impl NativeClient {
             client,
             ask: ask.clone(),
         };
-        let ended = match self.persist(id, &client, &ask) {
+        let ended = match self.retry_until_answered(id, &client, &ask) {
             Ok((answered, is_first)) => {
                 // A claim of a session is granted without an offer, and so is one that does not wait.
                 let needs_no_offer = self.session().is_some() || claim.wait.is_zero();
-                let in_order = needs_no_offer || self.servers.pauses.had_none(self.server(), sent);
-                ended(&claim.key, answered, is_first && in_order, sent)
+                let in_order =
+                    needs_no_offer || self.servers.pauses.has_no_pause_since(self.server(), sent);
+                acquire_outcome(&claim.key, answered, is_first && in_order, sent)
             }
             Err(why) => AcquireOutcome::NoAnswer(why),
         };
@@ -228,7 +240,7 @@ impl NativeClient {
 
     /// Repeats the request on a new connection to another server. `None` if that does not answer
     /// now.
-    pub(crate) fn again(
+    pub(crate) fn repeat_elsewhere(
         &mut self,
         claim: &Claim,
         again: &RepeatableClaim,
@@ -236,15 +248,15 @@ impl NativeClient {
         self.conn = None;
         self.at += 1;
         let sent = Instant::now();
-        let conn = self.connected(sent + TRY).ok()?;
-        let answered = conn.ask(again.id, &again.client, &again.ask, TRY);
+        let conn = self.connected(sent + ATTEMPT_TIMEOUT).ok()?;
+        let answered = conn.request(again.id, &again.client, &again.ask, ATTEMPT_TIMEOUT);
         let Ok(answered) = answered else {
             self.conn = None;
             return None;
         };
         match answered.message {
-            ServerMessage::Rejected(Rejection { code, .. }) if is_passing(code) => None,
-            _ => Some(ended(&claim.key, answered, false, sent)),
+            ServerMessage::Rejected(Rejection { code, .. }) if is_transient(code) => None,
+            _ => Some(acquire_outcome(&claim.key, answered, false, sent)),
         }
     }
 
@@ -253,11 +265,11 @@ impl NativeClient {
     pub(crate) fn release(&mut self, grant: &Grant, twice: bool) -> Result<Released, String> {
         let (id, client) = self.next();
         let ask = ClientRequest::release(proof(grant));
-        let first = released(&self.persist(id, &client, &ask)?.0.message)?;
+        let first = released(&self.retry_until_answered(id, &client, &ask)?.0.message)?;
         if twice {
             self.conn = None;
             self.at += 1;
-            let second = released(&self.persist(id, &client, &ask)?.0.message)?;
+            let second = released(&self.retry_until_answered(id, &client, &ask)?.0.message)?;
             if first != second {
                 return Err(format!("a retried release: {first:?}, then {second:?}"));
             }
@@ -269,11 +281,11 @@ impl NativeClient {
     pub(crate) fn queue(&mut self, claim: &Claim) -> Result<(u64, RepeatableClaim), String> {
         let (id, client) = self.next();
         let ask = acquire(&claim.key, claim.mode, claim.life, claim.wait, &self.name);
-        let until = Instant::now() + PATIENCE;
+        let until = Instant::now() + REQUEST_TIMEOUT;
         loop {
             let asked = self.connected(until).and_then(|conn| {
-                conn.say(id, &client, &ask)?;
-                conn.hear(Instant::now() + TRY)
+                conn.send_request(id, &client, &ask)?;
+                conn.receive(Instant::now() + ATTEMPT_TIMEOUT)
             });
             self.conn = None;
             self.at += 1;
@@ -292,10 +304,14 @@ impl NativeClient {
     }
 
     /// Repeats a request until it is answered.
-    pub(crate) fn come_back(&mut self, claim: &Claim, again: &RepeatableClaim) -> AcquireOutcome {
+    pub(crate) fn resume_claim(
+        &mut self,
+        claim: &Claim,
+        again: &RepeatableClaim,
+    ) -> AcquireOutcome {
         let sent = Instant::now();
-        match self.persist(again.id, &again.client, &again.ask) {
-            Ok((answered, _)) => ended(&claim.key, answered, false, sent),
+        match self.retry_until_answered(again.id, &again.client, &again.ask) {
+            Ok((answered, _)) => acquire_outcome(&claim.key, answered, false, sent),
             Err(why) => AcquireOutcome::NoAnswer(why),
         }
     }
@@ -306,7 +322,11 @@ impl NativeClient {
         let ask = ClientRequest::Read(Query::Inspect {
             key: Key::from_path(key).expect("it is a path"),
         });
-        match self.persist(id, &RetryIdentity::None, &ask)?.0.message {
+        match self
+            .retry_until_answered(id, &RetryIdentity::None, &ask)?
+            .0
+            .message
+        {
             ServerMessage::Lock(_, view) => Ok(view),
             message => Err(format!("not inspected: {message:?}")),
         }
@@ -320,7 +340,10 @@ impl NativeClient {
             ttl_ms: None,
         };
         let sent = Instant::now();
-        let message = self.persist(id, &RetryIdentity::None, &ask)?.0.message;
+        let message = self
+            .retry_until_answered(id, &RetryIdentity::None, &ask)?
+            .0
+            .message;
         Ok(match message {
             ServerMessage::Decided {
                 answer: Answer::Renewed { .. },
@@ -362,7 +385,7 @@ fn released(message: &ServerMessage) -> Result<Released, String> {
     }
 }
 
-fn ended(key: &str, answered: Answers, is_placed: bool, sent: Instant) -> AcquireOutcome {
+fn acquire_outcome(key: &str, answered: Answers, is_placed: bool, sent: Instant) -> AcquireOutcome {
     let queued = match answered.queued {
         Some(ServerMessage::Decided {
             answer: Answer::Queued { ticket, .. },
@@ -384,7 +407,7 @@ fn ended(key: &str, answered: Answers, is_placed: bool, sent: Instant) -> Acquir
             session: grant.session,
             sent,
             // A later try reports its own slot, and not the one at which the claim came.
-            entered: is_placed.then(|| entered(queued, slot)),
+            entered: is_placed.then(|| arrival(queued, slot)),
             is_replayed: grant.replayed,
         }),
         ServerMessage::Rejected(rejection) => AcquireOutcome::Refused(rejection.code),
@@ -392,7 +415,7 @@ fn ended(key: &str, answered: Answers, is_placed: bool, sent: Instant) -> Acquir
     }
 }
 
-fn entered(queued: Option<(u64, Slot)>, granted: Slot) -> Arrival {
+fn arrival(queued: Option<(u64, Slot)>, granted: Slot) -> Arrival {
     match queued {
         Some((ticket, slot)) => Arrival::Queued {
             slot: slot.get(),

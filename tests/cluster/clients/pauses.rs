@@ -23,7 +23,7 @@ pub(crate) struct Pauses(Mutex<BTreeMap<SocketAddr, Span>>);
 
 impl Pauses {
     /// Notes an answer that this server got from the log.
-    pub(super) fn answered(&self, server: SocketAddr, at: Instant) {
+    pub(super) fn record_answer(&self, server: SocketAddr, at: Instant) {
         let new = Span {
             first: at,
             last: at,
@@ -38,7 +38,7 @@ impl Pauses {
 
     /// Whether this server could confirm every offer that was open at `sent` or later. A missed
     /// offer to another claim counts too: it puts all claims of the server behind the others.
-    pub(super) fn had_none(&self, server: SocketAddr, sent: Instant) -> bool {
+    pub(super) fn has_no_pause_since(&self, server: SocketAddr, sent: Instant) -> bool {
         let spans = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let span = spans.get(&server);
         span.is_some_and(|span| span.first + OFFER <= sent)
@@ -51,14 +51,20 @@ fn a_claim_counts_from_a_second_after_the_last_pause_of_its_server() {
     let at = |ms| zero + Duration::from_millis(ms);
     let server = |port| SocketAddr::from(([127, 0, 0, 1], port));
     for ms in (0..=2_000).step_by(400) {
-        pauses.answered(server(1), at(ms));
+        pauses.record_answer(server(1), at(ms));
     }
-    assert!(pauses.had_none(server(1), at(1_000)));
-    assert!(!pauses.had_none(server(1), at(999)));
-    assert!(!pauses.had_none(server(2), at(1_000)));
+    assert!(pauses.has_no_pause_since(server(1), at(1_000)));
+    assert!(!pauses.has_no_pause_since(server(1), at(999)));
+    assert!(!pauses.has_no_pause_since(server(2), at(1_000)));
 
-    pauses.answered(server(1), at(2_600));
-    assert!(!pauses.had_none(server(1), at(1_900)), "sent before it");
-    assert!(!pauses.had_none(server(1), at(2_700)), "sent just after");
-    assert!(pauses.had_none(server(1), at(3_600)));
+    pauses.record_answer(server(1), at(2_600));
+    assert!(
+        !pauses.has_no_pause_since(server(1), at(1_900)),
+        "sent before it"
+    );
+    assert!(
+        !pauses.has_no_pause_since(server(1), at(2_700)),
+        "sent just after"
+    );
+    assert!(pauses.has_no_pause_since(server(1), at(3_600)));
 }

@@ -4,7 +4,7 @@
 use super::{Shell, root};
 use std::collections::{BTreeMap, VecDeque};
 use std::fs;
-use tenure_tests::network::in_own_network;
+use tenure_tests::network::in_network_namespace;
 use tenure_tests::process::Process;
 
 const MACHINES: [&str; 4] = ["one", "two", "three", "four"];
@@ -20,7 +20,7 @@ fn secrets(text: &str) -> impl Iterator<Item = &str> {
 }
 
 /// Moves the paths of a command into the machine's folder.
-fn on(machine: &str, line: &str) -> String {
+fn localize_paths(machine: &str, line: &str) -> String {
     line.replace("/var/lib/tenure", &format!("{machine}/data"))
         .replace("/etc/tenure/", &format!("{machine}/"))
         .replace("/run/", &format!("{machine}/"))
@@ -52,7 +52,8 @@ impl Machines {
         let line = unit
             .lines()
             .find_map(|line| line.strip_prefix("ExecStart=/usr/bin/"));
-        let line = on(machine, line.expect("it starts a server")).replace("$ONCE", options);
+        let line =
+            localize_paths(machine, line.expect("it starts a server")).replace("$ONCE", options);
         let server = Process::start(&mut self.shell.command(&format!("exec {line}")));
         self.services.insert(machine.to_owned(), server);
         let address = format!("$(sed -n 's/^http = \"\\(.*\\)\"/\\1/p' {machine}/tenure.toml)");
@@ -71,10 +72,10 @@ impl Machines {
             }
             _ if line.starts_with("tenure member ls ") => {
                 let voters = "grep -cE '^[0-9]+ +(up|leads) +voter' | grep -x 3";
-                let line = format!("{} | {voters}", on(machine, line));
+                let line = format!("{} | {voters}", localize_paths(machine, line));
                 self.shell.run(&line, "");
             }
-            _ => return self.shell.run(&on(machine, line), ""),
+            _ => return self.shell.run(&localize_paths(machine, line), ""),
         }
         String::new()
     }
@@ -87,7 +88,7 @@ impl Machines {
         }
     }
 
-    fn follow(&mut self, block: &str) {
+    fn run_block(&mut self, block: &str) {
         let mut printed: VecDeque<String> = VecDeque::new();
         for line in block.trim_end().lines().skip(1).map(str::trim) {
             let (prompt, typed) = line.split_once(' ').unwrap_or_default();
@@ -109,7 +110,7 @@ impl Machines {
 #[test]
 fn the_tutorial_builds_and_repairs_a_cluster() {
     let name = "manual::tutorial::the_tutorial_builds_and_repairs_a_cluster";
-    in_own_network(name, || {
+    in_network_namespace(name, || {
         let mut machines = Machines {
             services: BTreeMap::new(),
             shell: Shell::new(),
@@ -119,7 +120,7 @@ fn the_tutorial_builds_and_repairs_a_cluster() {
             "ip link set lo up && for n in 1 2 3 4; do ip addr add 10.0.0.$n/24 dev lo; done";
         machines.shell.run(addresses, "");
         for block in read("docs/TUTORIAL.md").split("```").skip(1).step_by(2) {
-            machines.follow(block);
+            machines.run_block(block);
         }
         let at_successor = "tenure acquire deploy/prod --endpoints 10.0.0.4:7601";
         machines.type_as_user(at_successor);

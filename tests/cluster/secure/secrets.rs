@@ -57,8 +57,8 @@ impl Secrets {
 }
 
 /// Takes a lock and opens a session, and looks for every secret of the cluster wherever others may read.
-pub(super) fn do_not_leak(hosts: &Hosts, invitations: &str, key_of_ci: &str) {
-    let key_of_eve = hosts.user("eve", &["--allow", "read *", "--zone", "*"]);
+pub(super) fn assert_no_leaks(hosts: &Hosts, invitations: &str, key_of_ci: &str) {
+    let key_of_eve = hosts.add_user("eve", &["--allow", "read *", "--zone", "*"]);
     let ask = |key: &str, method: &str, path: &str| {
         let url = format!("https://{}:7600{path}", Network::remote_address(2));
         let proof = format!("Authorization: Bearer {key}");
@@ -115,7 +115,7 @@ pub(super) fn do_not_leak(hosts: &Hosts, invitations: &str, key_of_ci: &str) {
             at + 1
         );
     }
-    are_in_no_file(hosts, &secrets);
+    assert_in_no_file(hosts, &secrets);
 }
 
 #[test]
@@ -125,7 +125,7 @@ fn a_snapshot_holds_no_secret() {
     let mut http = Http::connect(members.http(1), PATIENCE).expect("it listens");
     let mut given = |path: &str, headers: &[(&str, &str)], field: &str| {
         let answer = http
-            .ask("POST", path, headers, PATIENCE)
+            .request("POST", path, headers, PATIENCE)
             .expect("it answers")
             .json();
         let given = answer[field].as_str().map(str::to_owned);
@@ -172,13 +172,13 @@ fn a_snapshot_holds_no_secret() {
 }
 
 /// Looks for the secrets in the data directories. Only the token key has a file there.
-fn are_in_no_file(hosts: &Hosts, secrets: &Secrets) {
+fn assert_in_no_file(hosts: &Hosts, secrets: &Secrets) {
     for host in 1..=hosts.servers.len() {
         let mut files = Vec::new();
         all_files(hosts.data(host).as_ref(), &mut files);
         assert!(files.len() > 3, "{files:?}");
         for file in files {
-            let found = secrets.find(&written(&file));
+            let found = secrets.find(&nonempty_pages(&file));
             let may_be = match file == key_of(hosts, host) {
                 true => &["the token key, as text"][..],
                 false => &[],
@@ -226,7 +226,7 @@ fn all_files(folder: &Path, files: &mut Vec<PathBuf>) {
 }
 
 /// What a file holds, but for pages that are empty. One that vanishes meanwhile holds nothing.
-fn written(file: &Path) -> Vec<u8> {
+fn nonempty_pages(file: &Path) -> Vec<u8> {
     let bytes = fs::read(file).unwrap_or_default();
     let pages = bytes.chunks(EMPTY.len());
     pages

@@ -1,7 +1,7 @@
 //! Clients without a valid credential get nothing, and cannot write into the log.
 
 use super::{assert_done, assert_refused};
-use crate::tls::{said, text};
+use crate::tls::{output_text, text};
 use std::ffi::OsStr;
 use std::fs;
 use std::net::{IpAddr, SocketAddr, TcpStream};
@@ -11,7 +11,7 @@ use std::process::{Command, Output};
 use tenure_service::{Claim, LockService as _};
 use tenure_tests::binary::{can_run_program, tenure, tests};
 use tenure_tests::http::{Http, Response};
-use tenure_tests::loopback::own_address;
+use tenure_tests::loopback::private_address;
 use tenure_tests::members::{PATIENCE, wait_until};
 use tenure_tests::process::Process;
 
@@ -25,7 +25,10 @@ struct Server {
 impl Server {
     /// Starts the server with these further settings, after `prepare` has filled its folder.
     fn start(settings: &str, prepare: impl FnOnce(&Path)) -> Self {
-        let (folder, host) = (tempfile::tempdir().expect("there is room"), own_address());
+        let (folder, host) = (
+            tempfile::tempdir().expect("there is room"),
+            private_address(),
+        );
         write_config(folder.path(), settings, host);
         prepare(folder.path());
         let process = serve(folder.path(), &["--config", "tenure.toml", "--bootstrap"]);
@@ -36,9 +39,9 @@ impl Server {
         }
     }
 
-    fn logs(&self, part: &str) -> String {
+    fn wait_for_log(&self, part: &str) -> String {
         let find = |line: &str| line.contains(part).then(|| line.to_owned());
-        self.process.line(PATIENCE, part, find)
+        self.process.wait_for_line(PATIENCE, part, find)
     }
 
     fn http(&self) -> SocketAddr {
@@ -54,7 +57,7 @@ impl Server {
     }
 
     /// Runs a command with the token key, which must succeed. Returns its output.
-    fn operate(&self, words: &[&str]) -> String {
+    fn run_as_operator(&self, words: &[&str]) -> String {
         let output = run(self.tenure(words).args(["--root", "data"]));
         assert_done(&output);
         text(&output.stdout).trim().to_owned()
@@ -75,7 +78,7 @@ fn serve(folder: &Path, words: &[&str]) -> Process {
     command.arg("serve").args(words).current_dir(folder);
     let process = Process::start(command.env("TENURE_LOG", "info"));
     let leads = |line: &str| line.contains("this server leads").then_some(());
-    process.line(PATIENCE, "a leader", leads);
+    process.wait_for_line(PATIENCE, "a leader", leads);
     process
 }
 
@@ -83,10 +86,10 @@ fn run(command: &mut Command) -> Output {
     command.output().expect("it runs")
 }
 
-fn ask(at: SocketAddr, method: &str, path: &str, credential: Option<&str>) -> Response {
+fn request(at: SocketAddr, method: &str, path: &str, credential: Option<&str>) -> Response {
     let header = credential.map(|credential| ("Authorization", credential));
     let mut http = Http::connect(at, PATIENCE).expect("it listens");
-    let answer = http.ask(method, path, header.as_slice(), PATIENCE);
+    let answer = http.request(method, path, header.as_slice(), PATIENCE);
     answer.expect("it answers")
 }
 
@@ -95,7 +98,7 @@ fn nginx(server: &Server, keeps_line: impl Fn(&str) -> bool) -> (Process, Socket
     let manual = fs::read_to_string(tests().join("../docs/HTTP.md")).expect("it is there");
     let (_, block) = manual.split_once("```nginx\n").expect("it has the recipe");
     let (block, _) = block.split_once("```").expect("it ends");
-    let at = SocketAddr::new(own_address(), 7680);
+    let at = SocketAddr::new(private_address(), 7680);
     let block = block.replace("127.0.0.1:7600", &server.http().to_string());
     let block = block.replace("443 ssl", &at.to_string());
     let is_kept = |line: &&str| keeps_line(line) && !line.contains("ssl_certificate");
@@ -123,23 +126,26 @@ fn behind_nginx_each_of_the_two_defences_refuses_a_client_without_a_key() {
         let server = Server::start(&format!("require_keys = {requires_keys}"), |_| {});
         let key = format!(
             "Bearer {}",
-            server.operate(&["user", "add", "ann", "--admin"])
+            server.run_as_operator(&["user", "add", "ann", "--admin"])
         );
         let is_check = |line: &str| line.contains("$http_authorization");
         let (_nginx, proxy) = nginx(&server, |line| !(requires_keys && is_check(line)));
-        let add = |credential| ask(proxy, "POST", "/v1/users?user=new&right=admin", credential);
+        let add = |credential| request(proxy, "POST", "/v1/users?user=new&right=admin", credential);
         assert_eq!(add(None).status, 401);
         for stranger in ["Bearer tnr_é", "Bearer tnr_x", "Bearer other", "Basic YTpi"] {
             assert_eq!(add(Some(stranger)).status, 401, "{stranger}");
         }
         assert_eq!(add(Some(&key)).status, 200);
-        server.logs("refused: the header Authorization cannot be read");
+        server.wait_for_log("refused: the header Authorization cannot be read");
     }
 }
 
 #[test]
 fn a_server_that_requires_keys_serves_no_local_program_without_one() {
-    let (folder, host) = (tempfile::tempdir().expect("there is room"), own_address());
+    let (folder, host) = (
+        tempfile::tempdir().expect("there is room"),
+        private_address(),
+    );
     let listen = format!("{host}:7600");
     let flags = [
         "--bootstrap",
@@ -155,18 +161,18 @@ fn a_server_that_requires_keys_serves_no_local_program_without_one() {
         host,
         process,
     };
-    assert_eq!(ask(server.http(), "GET", "/v1/locks", None).status, 401);
-    assert_eq!(ask(server.http(), "GET", "/readyz", None).status, 200);
+    assert_eq!(request(server.http(), "GET", "/v1/locks", None).status, 401);
+    assert_eq!(request(server.http(), "GET", "/readyz", None).status, 200);
     let take = || server.tenure(&["acquire", "a", "--patience", "1s"]);
     assert!(!run(&mut take()).status.success());
-    let key = server.operate(&["user", "add", "ci", "--allow", "lock a"]);
+    let key = server.run_as_operator(&["user", "add", "ci", "--allow", "lock a"]);
     assert_done(&run(take().env("TENURE_API_KEY", key)));
 }
 
 #[test]
 fn the_service_over_http_proves_its_user_and_the_server_by_an_api_key() {
     let server = Server::start("require_keys = true", |_| {});
-    let key = server.operate(&["user", "add", "ci", "--allow", "lock a"]);
+    let key = server.run_as_operator(&["user", "add", "ci", "--allow", "lock a"]);
     let keyless = tenure_service::Http::new([server.http().to_string()]).expect("there is one");
     assert!(keyless.clone().with_api_key("tnr_a").is_err());
     let service = keyless.clone().with_api_key(&key).expect("it is a key");
@@ -194,18 +200,21 @@ fn a_key_that_the_command_line_cannot_read_does_not_count_as_none() {
 #[test]
 fn no_text_of_a_user_begins_a_line_of_the_log() {
     let server = Server::start("", |_| {});
-    let key = format!("Bearer {}", server.operate(&["user", "add", "guest"]));
+    let key = format!(
+        "Bearer {}",
+        server.run_as_operator(&["user", "add", "guest"])
+    );
     let forged = "x%0Aforged%C2%9B%E2%80%A8";
     for path in [
         format!("/v1/zones/{forged}/locks"),
         format!("/v1/locks/{forged}"),
         "/v1/zones/last/locks".to_owned(),
     ] {
-        assert!(ask(server.http(), "GET", &path, Some(&key)).status >= 400);
+        assert!(request(server.http(), "GET", &path, Some(&key)).status >= 400);
     }
-    server.operate(&["user", "allow", "guest", "read x\nforged\u{9b}*"]);
-    server.logs("users changed: guest may read");
-    let all = server.process.output() + &server.operate(&["config", "history"]);
+    server.run_as_operator(&["user", "allow", "guest", "read x\nforged\u{9b}*"]);
+    server.wait_for_log("users changed: guest may read");
+    let all = server.process.output() + &server.run_as_operator(&["config", "history"]);
     assert!(all.contains("forged") && !all.contains("\nforged"), "{all}");
     assert!(!all.contains(['\u{9b}', '\u{2028}']), "{all}");
 }
@@ -219,9 +228,9 @@ fn no_text_of_a_user_turns_the_direction_of_a_terminal() {
         format!("/v1/locks/plain?holder={odd}"),
         format!("/v1/sessions?identifier={odd}"),
     ] {
-        assert_eq!(ask(server.http(), "POST", &path, None).status, 200);
+        assert_eq!(request(server.http(), "POST", &path, None).status, 200);
     }
-    server.operate(&["user", "add", "ann", "--allow", "read a\u{202e}b*"]);
+    server.run_as_operator(&["user", "add", "ann", "--allow", "read a\u{202e}b*"]);
     for command in [
         "ls",
         "ls --output json",
@@ -231,7 +240,7 @@ fn no_text_of_a_user_turns_the_direction_of_a_terminal() {
         "user ls",
         "config history",
     ] {
-        let shown = server.operate(&command.split(' ').collect::<Vec<_>>());
+        let shown = server.run_as_operator(&command.split(' ').collect::<Vec<_>>());
         assert!(!shown.contains(['\u{202e}', '\u{2028}']), "{shown}");
     }
 }
@@ -254,12 +263,12 @@ fn odd_certificate(folder: &Path) {
 #[test]
 fn a_refused_certificate_or_invitation_is_told_why_and_logged() {
     let server = Server::start("require_keys = true", odd_certificate);
-    let key = server.operate(&["user", "add", "ci"]);
+    let key = server.run_as_operator(&["user", "add", "ci"]);
     let me = |options: &[&str]| {
         let mut curl = Command::new("curl");
         curl.args(["-sSk", "--noproxy", "*"]).args(options);
         curl.arg(format!("https://{}/v1/me", server.http()));
-        said(&run(curl.current_dir(server.folder.path())))
+        output_text(&run(curl.current_dir(server.folder.path())))
     };
     for (file, why) in [
         ("foreign.pem", "no configured CA"),
@@ -267,35 +276,39 @@ fn a_refused_certificate_or_invitation_is_told_why_and_logged() {
     ] {
         let refused = me(&["--cert", file]);
         assert!(refused.contains(why), "{refused}");
-        assert!(server.logs(why).contains("audit"));
+        assert!(server.wait_for_log(why).contains("audit"));
         let served = me(&["--cert", file, "--oauth2-bearer", &key]);
         assert!(served.contains("\"user\":\"ci\""), "{served}");
     }
-    let invited = server.operate(&["member", "invite"]);
+    let invited = server.run_as_operator(&["member", "invite"]);
     let mut words = invited.split_whitespace();
     let secret = words
         .find(|word| word.starts_with("tnr_"))
         .expect("it has one");
-    server.operate(&["member", "uninvite", secret]);
+    server.run_as_operator(&["member", "uninvite", secret]);
     let join = format!("/v1/members:join?secret={secret}&peer=127.0.0.1:1");
-    assert_eq!(ask(server.http(), "POST", &join, None).status, 410);
-    assert!(server.logs("refused: an invitation").contains("audit"));
+    assert_eq!(request(server.http(), "POST", &join, None).status, 410);
+    assert!(
+        server
+            .wait_for_log("refused: an invitation")
+            .contains("audit")
+    );
 }
 
 #[test]
 fn a_start_with_an_empty_revocation_list_is_logged() {
     let empty = |folder: &Path| fs::write(folder.join("crl.pem"), "").expect("there is room");
-    Server::start("require_keys = true\ntls = \".\"", empty).logs("crl.pem is empty");
+    Server::start("require_keys = true\ntls = \".\"", empty).wait_for_log("crl.pem is empty");
 }
 
 #[test]
 fn an_operator_finds_a_single_server_that_has_moved_by_its_file() {
     let mut server = Server::start("tls = \".\"", |_| {});
-    server.logs("the folder `tls` has none of");
-    server.logs("the folder `tls` is not used");
-    server.operate(&["config", "set", "rights=warn"]);
+    server.wait_for_log("the folder `tls` has none of");
+    server.wait_for_log("the folder `tls` is not used");
+    server.run_as_operator(&["config", "set", "rights=warn"]);
     server.process.kill();
-    let (folder, host) = (server.folder.path(), own_address());
+    let (folder, host) = (server.folder.path(), private_address());
     write_config(folder, "require_keys = true", host);
     let _moved = serve(folder, &["--config", "tenure.toml"]);
     let http = format!("http={host}:7600");
@@ -307,19 +320,19 @@ fn an_operator_finds_a_single_server_that_has_moved_by_its_file() {
 fn doctor_reports_a_member_that_was_started_without_requiring_keys() {
     let first = Server::start("require_keys = true", |_| {});
     let at = SocketAddr::new(first.host, 7610);
-    let line = first.operate(&["member", "invite", "role=observer"]);
+    let line = first.run_as_operator(&["member", "invite", "role=observer"]);
     let line = line.replace("HOST:7600", &at.to_string());
     let line = line.replace("--data DIR", "--data second");
     let mut words: Vec<&str> = line.split(' ').skip(1).collect();
     let mut second = Process::start(first.tenure(&words).env("TENURE_LOG", "info"));
     let follows = |line: &str| line.contains("this server follows").then_some(());
-    second.line(PATIENCE, "it joins", follows);
+    second.wait_for_line(PATIENCE, "it joins", follows);
     second.kill();
     words.retain(|word| *word != "--require-keys");
     let _open = Process::start(&mut first.tenure(&words));
     wait_until("doctor reports it", || {
         let doctor = run(&mut first.tenure(&["doctor", "--root", "data"]));
-        said(&doctor).contains("server 2 serves clients without an API key")
+        output_text(&doctor).contains("server 2 serves clients without an API key")
     });
 }
 
@@ -327,24 +340,24 @@ fn doctor_reports_a_member_that_was_started_without_requiring_keys() {
 fn a_server_that_joins_by_the_printed_line_requires_keys_too() {
     let first = Server::start("require_keys = true", |_| {});
     let at = SocketAddr::new(first.host, 7610);
-    let line = first.operate(&["member", "invite"]);
+    let line = first.run_as_operator(&["member", "invite"]);
     let line = line.replace("HOST:7600", &at.to_string());
     let line = line.replace("--data DIR", "--data second");
     let words: Vec<&str> = line.split(' ').skip(1).collect();
     let second = Process::start(first.tenure(&words).env("TENURE_LOG", "info"));
     let follows = |line: &str| line.contains("this server follows").then_some(());
-    second.line(PATIENCE, "it joins", follows);
-    let answer = ask(at, "GET", "/v1/me", None);
+    second.wait_for_line(PATIENCE, "it joins", follows);
+    let answer = request(at, "GET", "/v1/me", None);
     assert_eq!(answer.status, 401, "{answer:?}");
 }
 
 #[test]
 fn a_server_that_was_added_joins_a_cluster_that_requires_keys() {
     let first = Server::start("require_keys = true", |_| {});
-    let (folder, host) = (first.folder.path().join("second"), own_address());
+    let (folder, host) = (first.folder.path().join("second"), private_address());
     let peer = format!("peer={host}:7602");
     let (client, http) = (format!("client={host}:7601"), format!("http={host}:7600"));
-    first.operate(&["member", "add", &peer, &client, &http]);
+    first.run_as_operator(&["member", "add", &peer, &client, &http]);
     let settings = format!(
         "require_keys = true\ntoken_key = \"../data/token.key\"\n\
          [join]\naddresses = [\"{}\"]\nid = 2",
@@ -355,5 +368,5 @@ fn a_server_that_was_added_joins_a_cluster_that_requires_keys() {
     let mut command = first.tenure(&["serve", "--config", "second/tenure.toml"]);
     let second = Process::start(command.env("TENURE_LOG", "info"));
     let follows = |line: &str| line.contains("this server follows").then_some(());
-    second.line(PATIENCE, "it joins", follows);
+    second.wait_for_line(PATIENCE, "it joins", follows);
 }

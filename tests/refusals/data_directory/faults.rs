@@ -1,7 +1,9 @@
 //! Every file and folder of a data directory, with every fault: the server either has all that it had,
 //! or refuses to start and names the way back. A file without a row in [`ROWS`] fails the test.
 
-use super::{ask, copy, founded, holder_of, lone_server, make_snapshot, start, take, walk};
+use super::{
+    bootstrapped_server, copy, holder_of, lone_server, make_snapshot, request, start, take, walk,
+};
 use Outcome::{Config, Damage, OtherKey, Whole};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -71,7 +73,7 @@ struct Stored {
 
 impl Stored {
     fn new() -> Self {
-        let mut server = founded();
+        let mut server = bootstrapped_server();
         for lock in ["first", "second"] {
             take(&server, lock);
             make_snapshot(&server);
@@ -142,7 +144,7 @@ fn outcome(server: &mut Members, path: &Path, stored: &Stored) -> Result<Outcome
         let is_whole = is_held && holder_of(server, "first").is_some();
         let is_higher = take(server, "new").0 > *fence;
         let token = [("Lock-Token", &**token)];
-        let released = ask(server, "DELETE", &format!("/v1/locks/{lock}"), &token);
+        let released = request(server, "DELETE", &format!("/v1/locks/{lock}"), &token);
         let is_released = released.status == 200 && holder_of(server, lock).is_none();
         server.kill(1);
         return match (is_whole && is_higher, is_released) {
@@ -215,7 +217,7 @@ fn a_server_that_has_lost_what_it_agreed_to_found_does_not_start() {
         fs::write(&file, &whole).expect("there is room");
         fault.apply(&file, &file);
         members.start(1);
-        let (code, output) = members.ended(1);
+        let (code, output) = members.wait_for_exit(1);
         assert_eq!(code, Some(70), "{fault:?}: {output}");
         assert!(output.contains("founding is damaged. If"), "{output}");
     }
@@ -224,7 +226,7 @@ fn a_server_that_has_lost_what_it_agreed_to_found_does_not_start() {
 /// The one file that exists only after a restored cluster has replaced this one.
 #[test]
 fn a_replaced_server_starts_only_without_the_file_that_says_so() {
-    let mut server = founded();
+    let mut server = bootstrapped_server();
     let (fence, _) = take(&server, "x");
     server.kill(1);
     let (file, foreign) = (

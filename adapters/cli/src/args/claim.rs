@@ -1,7 +1,10 @@
 //! The arguments that describe a claim, its mode, and the proof of a grant.
 
-use super::parsers::{duration, mode, name, part, permits, private_key, token, ttl, value};
-use super::{Ttl, pairs, tags};
+use super::parsers::{
+    parse_duration, parse_lock_name, parse_lock_with_mode, parse_mode, parse_permits, parse_token,
+    parse_ttl, parse_value, read_private_key,
+};
+use super::{Ttl, pairs_parser, tags_parser};
 use crate::args::holder_name;
 use clap::{ArgGroup, Args};
 use std::time::Duration;
@@ -17,17 +20,17 @@ pub(crate) const ADVANCED: &str = "Advanced";
 #[command(group = ArgGroup::new("of_names").args(["shared", "mode", "permits", "overlap"]).multiple(true).requires("names"))]
 pub(crate) struct ClaimArgs {
     /// Name of the lock, such as deploy/prod or '{env="prod", shard=5u8}'. With several names, all locks are taken together or not at all.
-    #[arg(value_name = "NAME", required_unless_present = "limits", value_parser = name)]
+    #[arg(value_name = "NAME", required_unless_present = "limits", value_parser = parse_lock_name)]
     pub(crate) names: Vec<Key>,
     /// Take a permit of each limit that applies to these pairs, such as repo=web,user=ann. See `tenure limit`.
-    #[arg(long, value_name = "PAIRS", value_parser = pairs(), overrides_with = "limits", conflicts_with = "or")]
+    #[arg(long, value_name = "PAIRS", value_parser = pairs_parser(), overrides_with = "limits", conflicts_with = "or")]
     pub(crate) limits: Option<Key>,
     /// Take N permits of each limit, instead of one.
     #[arg(long, value_name = "N", default_value_t = 1, hide_default_value = true, requires = "limits",
           value_parser = clap::value_parser!(u32).range(1..=i64::from(PERMITS_MAX)), help_heading = ADVANCED)]
     pub(crate) limit_permits: u32,
     /// The lock expires unless it is renewed within this time, such as 30s or 5m. With `none` it never expires.
-    #[arg(long, short = 't', value_name = "TIME", default_value = "30s", value_parser = ttl)]
+    #[arg(long, short = 't', value_name = "TIME", default_value = "30s", value_parser = parse_ttl)]
     pub(crate) ttl: Ttl,
     #[command(flatten)]
     pub(crate) share: ModeArgs,
@@ -35,32 +38,32 @@ pub(crate) struct ClaimArgs {
     #[arg(long, value_name = "TEXT", value_parser = holder_name::parse)]
     pub(crate) holder: Option<String>,
     /// Text to write on the lock, for other clients to read. Of several locks, the one that sorts first gets it.
-    #[arg(long, value_name = "TEXT", value_parser = value)]
+    #[arg(long, value_name = "TEXT", value_parser = parse_value)]
     pub(crate) value: Option<String>,
     /// Alternative lock: take the first one that is free. May be repeated.
-    #[arg(long, value_name = "NAME", value_parser = name, help_heading = ADVANCED)]
+    #[arg(long, value_name = "NAME", value_parser = parse_lock_name, help_heading = ADVANCED)]
     pub(crate) or: Vec<Key>,
     /// Additional lock in its own mode, such as shared:queue/in or 2/5:pool. May be repeated.
-    #[arg(long, value_name = "MODE:NAME", value_parser = part, help_heading = ADVANCED)]
+    #[arg(long, value_name = "MODE:NAME", value_parser = parse_lock_with_mode, help_heading = ADVANCED)]
     pub(crate) and: Vec<Part>,
     /// Lock each pair of the name separately. This excludes other clients with --overlap that share a pair.
     #[arg(long, help_heading = ADVANCED)]
     pub(crate) overlap: bool,
     /// Hold the lock for at most this time, such as 7d, instead of renewing it.
-    #[arg(long, value_name = "TIME", value_parser = duration, conflicts_with = "ttl", help_heading = ADVANCED)]
+    #[arg(long, value_name = "TIME", value_parser = parse_duration, conflicts_with = "ttl", help_heading = ADVANCED)]
     pub(crate) expires: Option<Duration>,
     /// Take the lock even if it has these taints, such as broken=disk.
-    #[arg(long, value_name = "PAIRS", value_parser = tags(), overrides_with = "tolerates", help_heading = ADVANCED)]
+    #[arg(long, value_name = "PAIRS", value_parser = tags_parser(), overrides_with = "tolerates", help_heading = ADVANCED)]
     pub(crate) tolerates: Option<Tags>,
     /// If the lock expires or is taken by force, let no other client have it for this time. At most 60s.
-    #[arg(long, value_name = "TIME", default_value = "0s", value_parser = duration, help_heading = ADVANCED)]
+    #[arg(long, value_name = "TIME", default_value = "0s", value_parser = parse_duration, help_heading = ADVANCED)]
     pub(crate) lock_delay: Duration,
     /// Priority in the queue, from 0 to 9. Each level counts as arriving one minute earlier.
     #[arg(long, value_name = "N", default_value_t = 0, value_parser = clap::value_parser!(u8).range(..=9),
           help_heading = ADVANCED)]
     pub(crate) priority: u8,
     /// Make the token valid only together with this Ed25519 private key (`openssl genpkey -algorithm ed25519`).
-    #[arg(long, value_name = "FILE", value_parser = private_key, help_heading = ADVANCED)]
+    #[arg(long, value_name = "FILE", value_parser = read_private_key, help_heading = ADVANCED)]
     pub(crate) key: Option<PrivateKey>,
 }
 
@@ -72,10 +75,10 @@ pub(crate) struct ModeArgs {
     #[arg(long)]
     shared: bool,
     /// Lock mode: exclusive, shared, nl, cr, cw, pr, pw or ex.
-    #[arg(long, value_name = "MODE", value_parser = mode, help_heading = ADVANCED)]
+    #[arg(long, value_name = "MODE", value_parser = parse_mode, help_heading = ADVANCED)]
     mode: Option<Mode>,
     /// Use the lock as a semaphore: take N of its CAPACITY permits, such as 2/5.
-    #[arg(long, value_name = "N/CAPACITY", value_parser = permits, help_heading = ADVANCED)]
+    #[arg(long, value_name = "N/CAPACITY", value_parser = parse_permits, help_heading = ADVANCED)]
     permits: Option<Mode>,
 }
 
@@ -91,12 +94,12 @@ impl ModeArgs {
 #[derive(Debug, Args)]
 pub(crate) struct GrantProofArgs {
     /// Name of the lock. If several were taken together, use the first that `tenure acquire` printed.
-    #[arg(value_name = "NAME", value_parser = name)]
+    #[arg(value_name = "NAME", value_parser = parse_lock_name)]
     pub(crate) name: Key,
     /// Token that `tenure acquire` printed.
-    #[arg(long, env = super::unless_empty("TENURE_TOKEN"), hide_env_values = true, value_parser = token)]
+    #[arg(long, env = super::env_unless_empty("TENURE_TOKEN"), hide_env_values = true, value_parser = parse_token)]
     pub(crate) token: TokenText,
     /// File with the private key that was given to `tenure acquire`.
-    #[arg(long, value_name = "FILE", value_parser = private_key)]
+    #[arg(long, value_name = "FILE", value_parser = read_private_key)]
     pub(crate) key: Option<PrivateKey>,
 }

@@ -1,6 +1,6 @@
 //! Hints for arguments that are refused.
 
-use crate::output::print::text;
+use crate::output::print::safe_text;
 use clap::Error;
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use std::ffi::OsString;
@@ -93,9 +93,9 @@ pub(crate) fn tips() -> impl Iterator<Item = String> {
 }
 
 /// Adds a hint to the error for the arguments `typed`, if there is one.
-pub(crate) fn hinted(mut error: Error, typed: &[OsString]) -> Error {
+pub(crate) fn add_hint(mut error: Error, typed: &[OsString]) -> Error {
     hide_secrets(&mut error);
-    if let Some(hint) = hint(&error, typed) {
+    if let Some(hint) = find_hint(&error, typed) {
         error.remove(ContextKind::SuggestedSubcommand);
         let hint = ContextValue::StyledStrs(vec![hint.into()]);
         error.insert(ContextKind::Suggested, hint);
@@ -131,12 +131,12 @@ fn hide_secrets(error: &mut Error) {
             continue;
         };
         let is_secret = may_be_secret(word) || (is_of_token && kind == ContextKind::InvalidValue);
-        let shown = text(if is_secret { "…" } else { word });
+        let shown = safe_text(if is_secret { "…" } else { word });
         error.insert(kind, ContextValue::String(shown));
     }
 }
 
-fn hint(error: &Error, typed: &[OsString]) -> Option<&'static str> {
+fn find_hint(error: &Error, typed: &[OsString]) -> Option<&'static str> {
     let first = typed.first()?.to_str()?;
     match (error.kind(), error.get(ContextKind::InvalidSubcommand)) {
         (ErrorKind::InvalidSubcommand, Some(ContextValue::String(verb))) => {

@@ -8,9 +8,9 @@ use std::path::Path;
 use tenure_core::base::limits::HOLDER_BYTES_MAX;
 
 /// The holder's name for a process that runs `program`.
-pub(crate) fn of(pid: Pid, program: &OsStr) -> String {
+pub(crate) fn for_process(pid: Pid, program: &OsStr) -> String {
     let program = Path::new(program).file_name().unwrap_or(program);
-    let (user, host) = (user(), rustix::system::uname());
+    let (user, host) = (current_user_name(), rustix::system::uname());
     let (host, program) = (host.nodename().to_string_lossy(), program.to_string_lossy());
     let holder = format!("{user}@{host} pid {pid} {program}");
     let holder = holder.trim_end();
@@ -31,22 +31,22 @@ pub(crate) fn parse(name: &str) -> Result<String, Infallible> {
 }
 
 /// The holder's name for the parent of this process, which still runs after this one has ended.
-pub(crate) fn parent() -> String {
+pub(crate) fn for_parent_process() -> String {
     let pid = getppid().unwrap_or_else(rustix::process::getpid);
     let program = std::fs::read_to_string(format!("/proc/{pid}/comm")).unwrap_or_default();
-    of(pid, OsStr::new(program.trim_end()))
+    for_process(pid, OsStr::new(program.trim_end()))
 }
 
 /// The name of the user from `/etc/passwd`, or else the user's number. `$USER` could have any
 /// value.
-fn user() -> String {
+fn current_user_name() -> String {
     let uid = getuid().to_string();
     let users = std::fs::read_to_string("/etc/passwd").unwrap_or_default();
-    name_of(&uid, &users).unwrap_or_else(|| format!("uid {uid}"))
+    find_passwd_name(&uid, &users).unwrap_or_else(|| format!("uid {uid}"))
 }
 
 /// Finds a name in lines of the form `name:password:uid:…`.
-fn name_of(uid: &str, users: &str) -> Option<String> {
+fn find_passwd_name(uid: &str, users: &str) -> Option<String> {
     users.lines().find_map(|line| {
         let mut fields = line.split(':');
         let name = fields.next()?;
@@ -56,7 +56,7 @@ fn name_of(uid: &str, users: &str) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    use super::{name_of, of};
+    use super::{find_passwd_name, for_process};
     use rustix::process::getpid;
     use std::ffi::OsStr;
     use tenure_core::base::limits::HOLDER_BYTES_MAX;
@@ -64,12 +64,12 @@ mod tests {
     #[test]
     fn a_holder_is_called_by_its_user_and_program() {
         let users = "root:x:0:0:root:/root:/bin/bash\nolga:x:1000:1000::/home/olga:/bin/sh\n";
-        assert_eq!(name_of("1000", users).as_deref(), Some("olga"));
-        assert_eq!(name_of("100", users), None);
+        assert_eq!(find_passwd_name("1000", users).as_deref(), Some("olga"));
+        assert_eq!(find_passwd_name("100", users), None);
         let pid = getpid();
-        let holder = of(pid, OsStr::new("/usr/bin/pg_dump"));
+        let holder = for_process(pid, OsStr::new("/usr/bin/pg_dump"));
         assert!(holder.ends_with(&format!(" pid {pid} pg_dump")), "{holder}");
-        let long = of(pid, OsStr::new(&"ä".repeat(200)));
+        let long = for_process(pid, OsStr::new(&"ä".repeat(200)));
         assert!(
             long.len() <= HOLDER_BYTES_MAX && long.ends_with('ä'),
             "{long}"

@@ -7,27 +7,27 @@ use clap::builder::TypedValueParser;
 use std::fmt::Display;
 use std::sync::{Arc, Mutex, PoisonError};
 use tenure_client::{Group, Key, Order, Selector, Tags};
-use tenure_core::base::values::bare;
+use tenure_core::base::values::trim_pasted;
 use tenure_core::protocol::key::check_name;
 
 /// Parses `repo=web,user=ann`.
-pub(crate) fn pairs() -> impl TypedValueParser<Value = Key> {
-    repeatable(Key::from_pair_list, with_comma, "repo=web,user=ann")
+pub(crate) fn pairs_parser() -> impl TypedValueParser<Value = Key> {
+    repeatable_parser(Key::from_pair_list, join_with_comma, "repo=web,user=ann")
 }
 
 /// Parses labels and taints, which may be empty.
-pub(crate) fn tags() -> impl TypedValueParser<Value = Tags> {
-    repeatable(Tags::from_text, with_comma, "kind=gpu,rack=5")
+pub(crate) fn tags_parser() -> impl TypedValueParser<Value = Tags> {
+    repeatable_parser(Tags::from_text, join_with_comma, "kind=gpu,rack=5")
 }
 
 /// Parses `user,kind=build`.
-pub(crate) fn group() -> impl TypedValueParser<Value = Group> {
-    repeatable(Group::from_text, with_comma, "user,kind=build")
+pub(crate) fn group_parser() -> impl TypedValueParser<Value = Group> {
+    repeatable_parser(Group::from_text, join_with_comma, "user,kind=build")
 }
 
 /// Parses `kind=web,name!=cart`.
-pub(crate) fn selector() -> impl TypedValueParser<Value = Selector> {
-    repeatable(
+pub(crate) fn selector_parser() -> impl TypedValueParser<Value = Selector> {
+    repeatable_parser(
         Selector::parse,
         Selector::both_as_text,
         "'kind=web,name!=cart'",
@@ -35,18 +35,18 @@ pub(crate) fn selector() -> impl TypedValueParser<Value = Selector> {
 }
 
 /// Parses `kind,-name`.
-pub(crate) fn sort_order() -> impl TypedValueParser<Value = Order> {
-    repeatable(Order::parse, with_comma, "kind,-name")
+pub(crate) fn sort_order_parser() -> impl TypedValueParser<Value = Order> {
+    repeatable_parser(Order::parse, join_with_comma, "kind,-name")
 }
 
 /// Parses the name of a limit, an override or a work queue.
-pub(crate) fn short_name(text: &str) -> Result<String, String> {
-    let name = bare(text);
+pub(crate) fn parse_short_name(text: &str) -> Result<String, String> {
+    let name = trim_pasted(text);
     check_name(name)?;
     Ok(name.to_owned())
 }
 
-fn repeatable<T: Clone + Send + Sync + 'static, E: Display + 'static>(
+fn repeatable_parser<T: Clone + Send + Sync + 'static, E: Display + 'static>(
     parse: fn(&str) -> Result<T, E>,
     join: fn(&T, &T) -> String,
     example: &'static str,
@@ -63,7 +63,7 @@ fn repeatable<T: Clone + Send + Sync + 'static, E: Display + 'static>(
     }
 }
 
-fn with_comma<T: Display>(first: &T, second: &T) -> String {
+fn join_with_comma<T: Display>(first: &T, second: &T) -> String {
     let lists = [first.to_string(), second.to_string()];
     let inside = lists.iter().map(|list| list.trim_matches(['{', '}']));
     let filled: Vec<&str> = inside.filter(|list| !list.is_empty()).collect();

@@ -1,7 +1,7 @@
 //! Parsers for single arguments.
 
 use super::Ttl;
-use crate::output::print::millis;
+use crate::output::print::to_millis;
 use clap::builder::{PathBufValueParser, TypedValueParser};
 use ed25519_dalek::SigningKey;
 use ed25519_dalek::pkcs8::DecodePrivateKey as _;
@@ -14,20 +14,20 @@ use tenure_core::base::limits::{
 };
 use tenure_core::base::token::{PrivateKey, TokenText};
 use tenure_core::base::values::{
-    self, Address, ParsedDuration, bare, is_longest_wait, is_unbounded,
+    self, Address, ParsedDuration, is_longest_wait, is_unbounded, trim_pasted,
 };
 use tenure_core::protocol::key::NameLint;
-use tenure_server::settings::path_in;
+use tenure_server::settings::resolve_path;
 
 const HOUR_MS: u64 = 3_600_000;
 
 /// Parses `30s`, `250ms`, `5m` or `2h`. Other programs read a number without a unit as seconds.
 /// Here a small number without a unit is refused, and a large one means milliseconds.
-pub(crate) fn duration(text: &str) -> Result<Duration, String> {
+pub(crate) fn parse_duration(text: &str) -> Result<Duration, String> {
     let span = ParsedDuration::parse(text).map_err(|error| error.to_string())?;
-    let ms = span.ms();
+    let ms = span.as_ms();
     if span.may_be_seconds() {
-        let number = bare(text);
+        let number = trim_pasted(text);
         return Err(format!(
             "the unit is missing: write {number}s, or {number}ms"
         ));
@@ -38,41 +38,41 @@ pub(crate) fn duration(text: &str) -> Result<Duration, String> {
     Ok(Duration::from_millis(ms))
 }
 
-pub(crate) fn ttl(text: &str) -> Result<Ttl, String> {
+pub(crate) fn parse_ttl(text: &str) -> Result<Ttl, String> {
     if is_unbounded(text) {
         return Ok(Ttl::None);
     }
-    let (ttl, hours) = (duration(text)?, TTL_MS_MAX / HOUR_MS);
-    match millis(ttl) {
+    let (ttl, hours) = (parse_duration(text)?, TTL_MS_MAX / HOUR_MS);
+    match to_millis(ttl) {
         TTL_MS_MIN..=TTL_MS_MAX => Ok(Ttl::Lease(ttl)),
         _ => Err(format!("expected {TTL_MS_MIN}ms to {hours}h, or none")),
     }
 }
 
 /// Parses the timeout of a wait. `forever` and `unlimited` are the longest one.
-pub(crate) fn wait(text: &str) -> Result<Duration, String> {
+pub(crate) fn parse_wait(text: &str) -> Result<Duration, String> {
     if is_longest_wait(text) {
         return Ok(Duration::from_millis(WAIT_MS_MAX));
     }
-    match duration(text)? {
-        wait if millis(wait) <= WAIT_MS_MAX => Ok(wait),
+    match parse_duration(text)? {
+        wait if to_millis(wait) <= WAIT_MS_MAX => Ok(wait),
         _ => Err(format!("the maximum is {}h", WAIT_MS_MAX / HOUR_MS)),
     }
 }
 
 /// Parses the path of a file to be written. Only a shell knows what `~` and `$HOME` mean.
-pub(crate) fn path() -> impl TypedValueParser<Value = PathBuf> {
-    PathBufValueParser::new().try_map(|path| path_in(Path::new(""), &path))
+pub(crate) fn path_parser() -> impl TypedValueParser<Value = PathBuf> {
+    PathBufValueParser::new().try_map(|path| resolve_path(Path::new(""), &path))
 }
 
 /// Parses a prefix of lock names. A star at its end, as in the rights of users, changes nothing.
-pub(crate) fn prefix(text: &str) -> Result<String, Infallible> {
+pub(crate) fn parse_prefix(text: &str) -> Result<String, Infallible> {
     Ok(text.strip_suffix('*').unwrap_or(text).to_owned())
 }
 
 /// Parses the address of a server, as one of a list that may contain spaces.
-pub(crate) fn endpoint(text: &str) -> Result<String, String> {
-    let text = bare(text);
+pub(crate) fn parse_endpoint(text: &str) -> Result<String, String> {
+    let text = trim_pasted(text);
     if text.contains([' ', ';']) {
         return Err("separate addresses by commas".to_owned());
     }
@@ -82,19 +82,19 @@ pub(crate) fn endpoint(text: &str) -> Result<String, String> {
 }
 
 /// Parses the address of a server for HTTP.
-pub(crate) fn http(text: &str) -> Result<Address, String> {
-    let address = Address::parse(bare(text));
+pub(crate) fn parse_http_address(text: &str) -> Result<Address, String> {
+    let address = Address::parse(trim_pasted(text));
     address.map_err(|error| format!("{error}; write HOST:PORT, the port for HTTP: 127.0.0.1:7600"))
 }
 
 /// Parses the name of a zone. An empty one means the default.
-pub(crate) fn zone(text: &str) -> Result<String, String> {
-    let name = bare(text);
+pub(crate) fn parse_zone(text: &str) -> Result<String, String> {
+    let name = trim_pasted(text);
     Ok(if name.is_empty() { "default" } else { name }.to_owned())
 }
 
 /// Parses the name of a lock. A name that is probably a mistake is accepted only in quotes.
-pub(crate) fn name(text: &str) -> Result<Key, String> {
+pub(crate) fn parse_lock_name(text: &str) -> Result<Key, String> {
     let key = Key::from_text(text).map_err(|error| error.to_string())?;
     let is_quoted = text.starts_with('"');
     match key.doubt().filter(|doubt| doubt.is_slip() && !is_quoted) {
@@ -112,27 +112,28 @@ pub(crate) fn name(text: &str) -> Result<Key, String> {
 }
 
 /// Parses a whole number, as other programs print it.
-pub(crate) fn number(text: &str) -> Result<u64, String> {
-    values::number(text).ok_or_else(|| "expected a whole number".to_owned())
+pub(crate) fn parse_number(text: &str) -> Result<u64, String> {
+    values::parse_integer(text).ok_or_else(|| "expected a whole number".to_owned())
 }
 
 /// Parses how long a session outlives its connections.
-pub(crate) fn grace(text: &str) -> Result<Duration, String> {
-    match duration(text)? {
-        grace if millis(grace) >= GRACE_MS_MIN => Ok(grace),
+pub(crate) fn parse_grace(text: &str) -> Result<Duration, String> {
+    match parse_duration(text)? {
+        grace if to_millis(grace) >= GRACE_MS_MIN => Ok(grace),
         _ => Err(format!("the minimum is {} s", GRACE_MS_MIN / 1000)),
     }
 }
 
-pub(crate) fn mode(text: &str) -> Result<Mode, String> {
+pub(crate) fn parse_mode(text: &str) -> Result<Mode, String> {
     let what = "expected exclusive, shared, nl, cr, cw, pr, pw or ex";
     Mode::named(text).ok_or_else(|| what.to_owned())
 }
 
 /// Parses `2/5`: two permits of a lock with a capacity of five.
-pub(crate) fn permits(text: &str) -> Result<Mode, String> {
+pub(crate) fn parse_permits(text: &str) -> Result<Mode, String> {
     let numbers = text.split_once('/');
-    let numbers = numbers.and_then(|(n, of)| Some((values::number(n)?, values::number(of)?)));
+    let numbers =
+        numbers.and_then(|(n, of)| Some((values::parse_integer(n)?, values::parse_integer(of)?)));
     let numbers = numbers.filter(|(n, of)| (1..=*of).contains(n) && *of <= PERMITS_MAX);
     let (n, capacity) = numbers.ok_or_else(|| {
         format!("expected N/CAPACITY, such as 2/5, and a capacity of at most {PERMITS_MAX}")
@@ -141,15 +142,17 @@ pub(crate) fn permits(text: &str) -> Result<Mode, String> {
 }
 
 /// Parses a lock with its mode, as `shared:queue/in` or `2/5:pool`.
-pub(crate) fn part(text: &str) -> Result<Part, String> {
+pub(crate) fn parse_lock_with_mode(text: &str) -> Result<Part, String> {
     let what = "expected MODE:NAME, such as shared:queue/in, or 2/5:pool for two of five permits";
     let (how, name) = text.split_once(':').ok_or(what)?;
-    let mode = mode(how).or_else(|_| permits(how)).map_err(|_| what)?;
-    let key = self::name(name)?;
+    let mode = parse_mode(how)
+        .or_else(|_| parse_permits(how))
+        .map_err(|_| what)?;
+    let key = parse_lock_name(name)?;
     Ok(Part { key, mode })
 }
 
-pub(crate) fn value(text: &str) -> Result<String, String> {
+pub(crate) fn parse_value(text: &str) -> Result<String, String> {
     match text.len() {
         ..=VALUE_BYTES_MAX => Ok(text.to_owned()),
         bytes => Err(format!(
@@ -158,23 +161,23 @@ pub(crate) fn value(text: &str) -> Result<String, String> {
     }
 }
 
-pub(crate) fn session(text: &str) -> Result<SessionId, String> {
-    SessionId::from_hex(bare(text))
+pub(crate) fn parse_session(text: &str) -> Result<SessionId, String> {
+    SessionId::from_hex(trim_pasted(text))
         .ok_or_else(|| "expected 32 hex digits, as `tenure show` prints them".to_owned())
 }
 
 /// Parses a private key from a PEM file.
-pub(crate) fn private_key(file: &str) -> Result<PrivateKey, String> {
+pub(crate) fn read_private_key(file: &str) -> Result<PrivateKey, String> {
     let bytes = std::fs::read(file).map_err(|error| error.to_string())?;
-    let pem = values::text(&bytes).map_err(|error| error.to_string())?;
+    let pem = values::decode_text(&bytes).map_err(|error| error.to_string())?;
     let lines = pem.lines().map(str::trim).filter(|line| !line.is_empty());
     let key = SigningKey::from_pkcs8_pem(&lines.collect::<Vec<_>>().join("\n"));
     let key = key.map_err(|error| format!("not an Ed25519 key in PEM: {error}"))?;
     Ok(PrivateKey::new(key.to_bytes()))
 }
 
-pub(crate) fn token(text: &str) -> Result<TokenText, String> {
-    let text = bare(text);
+pub(crate) fn parse_token(text: &str) -> Result<TokenText, String> {
+    let text = trim_pasted(text);
     let what = match text.is_empty() {
         true => "it is empty",
         false => "not a token: `tenure acquire` prints one",
@@ -184,45 +187,48 @@ pub(crate) fn token(text: &str) -> Result<TokenText, String> {
 
 #[cfg(test)]
 mod tests {
-    use super::{Ttl, duration, endpoint, name, part, permits, private_key, ttl, wait};
+    use super::{
+        Ttl, parse_duration, parse_endpoint, parse_lock_name, parse_lock_with_mode, parse_permits,
+        parse_ttl, parse_wait, read_private_key,
+    };
     use std::time::Duration;
     use tenure_client::Mode;
 
     #[test]
     fn times_have_units() {
         let seconds = |number| Ok(Duration::from_secs(number));
-        assert_eq!(duration("30s"), seconds(30));
-        assert_eq!(duration("0"), seconds(0));
-        assert_eq!(duration("30000"), seconds(30));
+        assert_eq!(parse_duration("30s"), seconds(30));
+        assert_eq!(parse_duration("0"), seconds(0));
+        assert_eq!(parse_duration("30000"), seconds(30));
         for (text, hint) in [
             ("30", "write 30s,"),
             ("9999", "or 9999ms"),
             ("banana", "30s"),
         ] {
-            let told = duration(text).expect_err(text);
+            let told = parse_duration(text).expect_err(text);
             assert!(told.contains(hint), "{told}");
         }
-        assert_eq!(ttl("none"), Ok(Ttl::None));
-        assert!(ttl("499ms").is_err() && ttl("25h").is_err());
-        assert_eq!(wait("24h"), seconds(86_400));
-        assert_eq!(wait("Unlimited"), seconds(86_400));
-        assert_eq!(wait("100h"), Err("the maximum is 24h".to_owned()));
+        assert_eq!(parse_ttl("none"), Ok(Ttl::None));
+        assert!(parse_ttl("499ms").is_err() && parse_ttl("25h").is_err());
+        assert_eq!(parse_wait("24h"), seconds(86_400));
+        assert_eq!(parse_wait("Unlimited"), seconds(86_400));
+        assert_eq!(parse_wait("100h"), Err("the maximum is 24h".to_owned()));
     }
 
     #[test]
     fn an_endpoint_is_a_host_and_a_port() {
         for good in ["127.0.0.1:7601", " [::1]:7601", "lock-1.example:7601\r"] {
-            assert_eq!(endpoint(good).as_deref(), Ok(good.trim()));
+            assert_eq!(parse_endpoint(good).as_deref(), Ok(good.trim()));
         }
         for (short, full) in [
             ("a", "a:7601"),
             ("[::1]", "[::1]:7601"),
             ("HTTPS://a/", "a:443"),
         ] {
-            assert_eq!(endpoint(short).as_deref(), Ok(full));
+            assert_eq!(parse_endpoint(short).as_deref(), Ok(full));
         }
         for wrong in ["7601", ":7601", "a:0", ""] {
-            assert!(endpoint(wrong).is_err(), "{wrong}");
+            assert!(parse_endpoint(wrong).is_err(), "{wrong}");
         }
     }
 
@@ -234,14 +240,14 @@ mod tests {
             ("a\u{200b}", r#""a\u{200b}""#),
             (r#"env="test""#, r#""env=\"test\"""#),
         ] {
-            let told = name(slip).expect_err(slip);
+            let told = parse_lock_name(slip).expect_err(slip);
             assert!(told.ends_with(&format!("write '{quoted}'")), "{told}");
             assert_eq!(
-                name(quoted).and_then(|key| name(&key.in_quotes())),
-                name(quoted)
+                parse_lock_name(quoted).and_then(|key| parse_lock_name(&key.in_quotes())),
+                parse_lock_name(quoted)
             );
         }
-        assert!(name("my lock").is_ok() && name("Mu\u{308}ller").is_ok());
+        assert!(parse_lock_name("my lock").is_ok() && parse_lock_name("Mu\u{308}ller").is_ok());
     }
 
     /// The example of RFC 8410.
@@ -258,23 +264,26 @@ mod tests {
         for ends in ["\n", "\r\n", "\n\n", "\n  "] {
             std::fs::write(&file, LINES.map(|line| format!("{line}{ends}")).concat())
                 .expect("there is room");
-            assert!(private_key(path).is_ok(), "{ends:?}");
+            assert!(read_private_key(path).is_ok(), "{ends:?}");
         }
     }
 
     #[test]
     fn a_lock_says_before_its_name_how_it_is_shared() {
         let (n, capacity) = (2, 5);
-        assert_eq!(permits("2/5"), Ok(Mode::Permits { n, capacity }));
+        assert_eq!(parse_permits("2/5"), Ok(Mode::Permits { n, capacity }));
         for wrong in ["2", "0/5", "6/5", "2/", "-1/5", "1/1073741825"] {
-            assert!(permits(wrong).is_err(), "{wrong}");
+            assert!(parse_permits(wrong).is_err(), "{wrong}");
         }
-        let found = part("cr:a:b").expect("only the first colon ends the mode");
+        let found = parse_lock_with_mode("cr:a:b").expect("only the first colon ends the mode");
         assert_eq!(found.key.to_string(), "a:b");
         assert_eq!(found.mode, Mode::ConcurrentRead);
-        assert_eq!(part(r#"2/5:{a=1u8}"#).map(|part| part.mode), permits("2/5"));
+        assert_eq!(
+            parse_lock_with_mode(r#"2/5:{a=1u8}"#).map(|part| part.mode),
+            parse_permits("2/5")
+        );
         for wrong in ["a", "banana:a", "shared:", "6/5:a"] {
-            assert!(part(wrong).is_err(), "{wrong}");
+            assert!(parse_lock_with_mode(wrong).is_err(), "{wrong}");
         }
     }
 }

@@ -1,13 +1,13 @@
 //! The options of a server.
 
-use super::parsers::{duration, http};
+use super::parsers::{parse_duration, parse_http_address};
 use super::webhook::NotifyArgs;
 use crate::output::log::LogFormat;
 use clap::{ArgGroup, Args};
 use std::path::PathBuf;
 use std::time::Duration;
 use tenure_core::base::values::Address;
-use tenure_server::settings::host_name;
+use tenure_server::settings::parse_host_name;
 
 // clap drops a `requires` if the required option conflicts with one that was given. So each option
 // also names its conflicts, or it would be ignored.
@@ -41,7 +41,7 @@ pub(crate) struct ServeArgs {
     #[arg(long, value_name = "FILE", conflicts_with_all = ["dev", "join", "bootstrap"])]
     pub(crate) restore: Option<PathBuf>,
     /// Address for HTTP clients, if there is no configuration file. Native clients use the next port, other servers the one after that.
-    #[arg(long, value_name = "HOST:PORT", conflicts_with_all = ["config", "dev"], requires = "data", value_parser = http)]
+    #[arg(long, value_name = "HOST:PORT", conflicts_with_all = ["config", "dev"], requires = "data", value_parser = parse_http_address)]
     pub(crate) listen: Option<Address>,
     /// Join a cluster: HTTP addresses of its members or of a load balancer. Once it has joined, a server that finds no
     /// other member asks here for their addresses.
@@ -51,7 +51,7 @@ pub(crate) struct ServeArgs {
         value_delimiter = ',',
         requires = "placed",
         conflicts_with = "dev",
-        value_parser = http
+        value_parser = parse_http_address
     )]
     pub(crate) join: Vec<Address>,
     /// Invitation that `tenure member invite` printed, or @FILE with it.
@@ -73,7 +73,7 @@ pub(crate) struct ServeArgs {
     #[arg(long, value_name = "HOST", requires = "listen", conflicts_with_all = NOT_LISTEN)]
     pub(crate) advertise: Option<String>,
     /// Further hosts by which clients reach this server, such as a load balancer. Its certificate names them.
-    #[arg(long, value_name = "HOST,…", value_delimiter = ',', requires = "listen", conflicts_with_all = NOT_LISTEN, value_parser = host_name)]
+    #[arg(long, value_name = "HOST,…", value_delimiter = ',', requires = "listen", conflicts_with_all = NOT_LISTEN, value_parser = parse_host_name)]
     pub(crate) names: Vec<String>,
     /// File with the token key, the same on every server. Default: the first server creates it in its data directory.
     #[arg(long, value_name = "FILE", requires = "listen", conflicts_with_all = NOT_LISTEN)]
@@ -93,7 +93,7 @@ pub(crate) struct ServeArgs {
     #[arg(long, value_name = "ID", requires = "dev", conflicts_with_all = NOT_DEV)]
     pub(crate) member: Option<u16>,
     /// How often the files of certificates and of the token key are read [default: 10s]
-    #[arg(long, value_name = "TIME", value_parser = duration, hide = true)]
+    #[arg(long, value_name = "TIME", value_parser = parse_duration, hide = true)]
     pub(crate) look_every: Option<Duration>,
     #[command(flatten)]
     pub(crate) notify: NotifyArgs,
@@ -101,7 +101,7 @@ pub(crate) struct ServeArgs {
     #[arg(
         long,
         value_name = "FORMAT",
-        env = super::unless_empty("TENURE_LOG_FORMAT"),
+        env = super::env_unless_empty("TENURE_LOG_FORMAT"),
         value_enum,
         ignore_case = true,
         default_value_t

@@ -1,6 +1,6 @@
 //! The options of a server's webhook.
 
-use super::parsers::{duration, path};
+use super::parsers::{parse_duration, path_parser};
 use crate::output::exit::{Code, Exit};
 use clap::Args;
 use std::path::PathBuf;
@@ -15,13 +15,13 @@ pub(crate) struct NotifyArgs {
     #[arg(long, value_name = "URL", conflicts_with = "config")]
     notify: Option<String>,
     /// File with the bearer token for --notify.
-    #[arg(long, value_name = "FILE", requires = "notify", conflicts_with = "config", value_parser = path())]
+    #[arg(long, value_name = "FILE", requires = "notify", conflicts_with = "config", value_parser = path_parser())]
     notify_token_file: Option<PathBuf>,
     /// File with the authorities that may sign the certificate at --notify. Default: those of the system.
-    #[arg(long, value_name = "FILE", requires = "notify", conflicts_with = "config", value_parser = path())]
+    #[arg(long, value_name = "FILE", requires = "notify", conflicts_with = "config", value_parser = path_parser())]
     notify_ca_file: Option<PathBuf>,
     /// How often --notify repeats an unchanged state [default: 10s]
-    #[arg(long, value_name = "TIME", requires = "notify", conflicts_with = "config", value_parser = duration)]
+    #[arg(long, value_name = "TIME", requires = "notify", conflicts_with = "config", value_parser = parse_duration)]
     notify_every: Option<Duration>,
 }
 
@@ -33,11 +33,11 @@ impl NotifyArgs {
         let url = self.notify.as_deref();
         let webhook = url.map(|url| Webhook::new(url, token, ca, self.notify_every));
         let webhook = webhook.transpose();
-        webhook.map_err(Exit::about(Code::Usage, "--notify"))
+        webhook.map_err(Exit::with_subject(Code::Usage, "--notify"))
     }
 
     /// Gives the same flags to another server.
-    pub(crate) fn pass_on(&self, command: &mut Command) {
+    pub(crate) fn forward_flags(&self, command: &mut Command) {
         let every = self.notify_every.map(|it| format!("{}ms", it.as_millis()));
         for (flag, value) in [
             ("--notify", self.notify.as_ref().map(AsRef::as_ref)),

@@ -1,12 +1,12 @@
 //! The arguments of `work`.
 
-use super::list_parsers::{selector, short_name, tags};
-use super::parsers::{ttl, wait};
+use super::list_parsers::{parse_short_name, selector_parser, tags_parser};
+use super::parsers::{parse_ttl, parse_wait};
 use super::{RunArgs, Ttl};
 use clap::Args;
 use std::time::Duration;
 use tenure_client::{ChannelOrder, Selector, Tags};
-use tenure_core::base::values::{is_longest_wait, keyword};
+use tenure_core::base::values::{is_longest_wait, normalize_keyword};
 
 /// The arguments of `work`.
 #[derive(Debug, Args)]
@@ -20,25 +20,25 @@ $ITEM_REASON_FILE. `tenure items QUEUE` shows both.
 Example:  tenure work deploys --selector kind=web -- ./apply.sh")]
 pub(crate) struct WorkArgs {
     /// Name of the work queue.
-    #[arg(value_name = "QUEUE", value_parser = short_name)]
+    #[arg(value_name = "QUEUE", value_parser = parse_short_name)]
     pub(crate) queue: String,
     /// Take one item, and exit with the status of the command.
     #[arg(long)]
     pub(crate) once: bool,
     /// Exit if no item is ready for this time. Default: wait without end.
-    #[arg(long, short, value_name = "TIME", value_parser = idle_timeout)]
+    #[arg(long, short, value_name = "TIME", value_parser = parse_idle_timeout)]
     pub(crate) wait: Option<Duration>,
     /// Only channels with matching pairs, such as 'kind=web,name!=cart'.
-    #[arg(long, value_name = "CONDITION", value_parser = selector(), overrides_with = "selector")]
+    #[arg(long, value_name = "CONDITION", value_parser = selector_parser(), overrides_with = "selector")]
     pub(crate) selector: Option<Selector>,
     /// Order among the ready channels: oldest, round-robin, random or priority.
-    #[arg(long, value_name = "ORDER", default_value = "oldest", value_parser = order)]
+    #[arg(long, value_name = "ORDER", default_value = "oldest", value_parser = parse_channel_order)]
     pub(crate) order: ChannelOrder,
     /// Also take items of channels with these taints, such as broken=disk.
-    #[arg(long, value_name = "PAIRS", value_parser = tags(), overrides_with = "tolerates")]
+    #[arg(long, value_name = "PAIRS", value_parser = tags_parser(), overrides_with = "tolerates")]
     pub(crate) tolerates: Option<Tags>,
     /// If the worker dies, its attempt counts as failed after this time.
-    #[arg(long, short, value_name = "TIME", default_value = "30s", value_parser = lease)]
+    #[arg(long, short, value_name = "TIME", default_value = "30s", value_parser = parse_lease)]
     pub(crate) ttl: Duration,
     /// Name of the worker, for other users. Default: user, host, process and program.
     #[arg(long, value_name = "TEXT", value_parser = crate::args::holder_name::parse)]
@@ -47,21 +47,21 @@ pub(crate) struct WorkArgs {
     pub(crate) run: RunArgs,
 }
 
-fn order(text: &str) -> Result<ChannelOrder, String> {
-    let name = keyword(text);
+fn parse_channel_order(text: &str) -> Result<ChannelOrder, String> {
+    let name = normalize_keyword(text);
     let names = ChannelOrder::ALL.map(ChannelOrder::name).join(", ");
     ChannelOrder::named(&name).ok_or_else(|| format!("expected one of {names}"))
 }
 
-fn idle_timeout(text: &str) -> Result<Duration, String> {
+fn parse_idle_timeout(text: &str) -> Result<Duration, String> {
     match is_longest_wait(text) {
         true => Ok(Duration::MAX),
-        false => wait(text),
+        false => parse_wait(text),
     }
 }
 
-fn lease(text: &str) -> Result<Duration, String> {
-    match ttl(text)? {
+fn parse_lease(text: &str) -> Result<Duration, String> {
+    match parse_ttl(text)? {
         Ttl::Lease(ttl) => Ok(ttl),
         Ttl::None => Err("a worker needs a time, so that its item returns if it dies".to_owned()),
     }

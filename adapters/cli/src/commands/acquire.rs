@@ -6,7 +6,7 @@ use crate::args::{
 };
 use crate::commands::admin::user;
 use crate::commands::limit::{ApplyingLimits, warn_if_unlimited};
-use crate::connect::client::{SILENCE, answered, options, service};
+use crate::connect::client::{NOTICE_DELAY, await_with_notice, client_options, connect_client};
 use crate::connect::grant_end;
 use crate::output::exit::{Code, Exit};
 use crate::output::print::{self, OutputFormat};
@@ -24,7 +24,11 @@ use tenure_core::query::including_reserved;
 use tenure_rt::clock;
 
 /// The request of `lock` and `acquire`. `holder` is the default name.
-pub(crate) fn claim(client: &Client, claim: &ClaimArgs, holder: String) -> LockRequest {
+pub(crate) fn build_lock_request(
+    client: &Client,
+    claim: &ClaimArgs,
+    holder: String,
+) -> LockRequest {
     let holder = claim.holder.clone().unwrap_or(holder);
     let mode = claim.share.mode().unwrap_or(Mode::Exclusive);
     let mut names = claim.names.iter().cloned();
@@ -59,7 +63,7 @@ pub(crate) fn claim(client: &Client, claim: &ClaimArgs, holder: String) -> LockR
 }
 
 /// Prints the warnings about a grant, or describes why there is none.
-pub(crate) async fn granted(
+pub(crate) async fn report_acquire_result(
     client: &Client,
     outcome: Result<Guard, Error>,
     claim: &ClaimArgs,
@@ -71,7 +75,7 @@ pub(crate) async fn granted(
             }
             let written_on = guard.grant().key();
             if claim.value.is_some() && !claim.names.contains(written_on) && !claim.and.is_empty() {
-                let name = print::lock_name(written_on);
+                let name = print::format_lock_name(written_on);
                 eprintln!(
                     "tenure: warning: --value was written on {name}, because it sorts first among the locks"
                 );
@@ -80,8 +84,9 @@ pub(crate) async fn granted(
             Ok(guard)
         }
         Err(error) => {
-            let mut exit = not_acquired(&error);
-            let ahead = clock::timeout(SILENCE, writer_ahead(client, claim, &error)).await;
+            let mut exit = not_acquired_error(&error);
+            let ahead =
+                clock::timeout(NOTICE_DELAY, find_blocking_writer(client, claim, &error)).await;
             if let Some(writer) = ahead.flatten() {
                 exit.message +=
                     &format!("; {writer} waits to write, and later readers wait behind it");
@@ -92,28 +97,32 @@ pub(crate) async fn granted(
 }
 
 /// The waiting client that kept a reader from a lock which only readers hold.
-async fn writer_ahead(client: &Client, claim: &ClaimArgs, error: &Error) -> Option<String> {
+async fn find_blocking_writer(client: &Client, claim: &ClaimArgs, error: &Error) -> Option<String> {
     let by = &error.rejection()?.by;
     let only_readers = !by.is_empty() && by.iter().all(|by| by.mode == Mode::Shared);
     let is_reader = claim.share.mode() == Some(Mode::Shared);
     let name = claim.names.first().filter(|_| is_reader && only_readers)?;
     let waiters = client.inspect(name.clone()).await.ok()?.value.waiters;
     let writer = waiters.iter().find(|waiter| waiter.mode != Mode::Shared)?;
-    Some(print::text(&writer.holder))
+    Some(print::safe_text(&writer.holder))
 }
 
 /// The name of the user, for the history of the configuration.
 pub(crate) fn user_name() -> String {
-    holder_name::of(rustix::process::getpid(), "".as_ref())
+    holder_name::for_process(rustix::process::getpid(), "".as_ref())
 }
 
 pub(crate) async fn acquire(acquire: &AcquireArgs) -> Result<(), Exit> {
-    let client = Client::connect(options(&acquire.view.service, acquire.claim.key.as_ref()))?;
-    let request = claim(&client, &acquire.claim, holder_name::parent()).no_renewal();
+    let client = Client::connect(client_options(
+        &acquire.view.service,
+        acquire.claim.key.as_ref(),
+    ))?;
+    let request =
+        build_lock_request(&client, &acquire.claim, holder_name::for_parent_process()).no_renewal();
     let outcome = request.wait(acquire.wait).acquire().await;
-    let guard = granted(&client, outcome, &acquire.claim).await?;
+    let guard = report_acquire_result(&client, outcome, &acquire.claim).await?;
     let grant = guard.grant().clone();
-    print::grant(&grant, &guard.leave().text(), acquire.view.output)
+    print::print_grant(&grant, &guard.leave().text(), acquire.view.output)
 }
 
 pub(crate) async fn explain(words: &ExplainArgs) -> Result<(), Exit> {
@@ -121,22 +130,23 @@ pub(crate) async fn explain(words: &ExplainArgs) -> Result<(), Exit> {
     if let Some(name) = &words.user {
         return user::explain(name, asked).await;
     }
-    let client = service(&asked.view.service)?;
-    let request = claim(&client, &asked.claim, holder_name::parent()).wait(asked.wait);
+    let client = connect_client(&asked.view.service)?;
+    let request = build_lock_request(&client, &asked.claim, holder_name::for_parent_process())
+        .wait(asked.wait);
     let explained = request.clone().explain().await?.value;
     let lacks_wait = asked.wait.is_zero() && matches!(explained, Explained::Fail(_)) && {
         let waiting = request.wait(Duration::from_millis(WAIT_MS_MAX));
         matches!(waiting.explain().await?.value, Explained::Wait { .. })
     };
     let limits = match &asked.claim.limits {
-        Some(pairs) => Some(ApplyingLimits::of(&client, pairs).await?),
+        Some(pairs) => Some(ApplyingLimits::fetch(&client, pairs).await?),
         None => None,
     };
     if let (Some(limits), OutputFormat::Table) = (&limits, asked.view.output) {
         limits.print()?;
     }
-    let limits = limits.as_ref().map(ApplyingLimits::json);
-    print::explained(&explained, limits, asked.view.output).map_err(|mut exit| {
+    let limits = limits.as_ref().map(ApplyingLimits::to_json);
+    print::print_explanation(&explained, limits, asked.view.output).map_err(|mut exit| {
         if lacks_wait && exit.code == Code::Refused {
             exit.message += "; with --wait, or in `tenure lock`, it would wait";
         }
@@ -145,16 +155,16 @@ pub(crate) async fn explain(words: &ExplainArgs) -> Result<(), Exit> {
 }
 
 /// Prints what a request would result in.
-pub(crate) async fn explained(
+pub(crate) async fn print_dry_run(
     client: &Client,
     ask: ClientRequest,
     output: OutputFormat,
 ) -> Result<(), Exit> {
-    print::explained(&client.explain(ask).await?.value, None, output)
+    print::print_explanation(&client.explain(ask).await?.value, None, output)
 }
 
 /// A client, and the proof of a grant for it.
-pub(crate) fn proved(
+pub(crate) fn connect_with_proof(
     grant: &GrantProofArgs,
     service: &ServiceArgs,
 ) -> Result<(Client, Proof), Exit> {
@@ -162,32 +172,32 @@ pub(crate) fn proved(
         let why = "the token is bound to a key: add --key FILE";
         return Err(Exit::usage(why));
     }
-    let client = Client::connect(options(service, grant.key.as_ref()))?;
+    let client = Client::connect(client_options(service, grant.key.as_ref()))?;
     let proof = Proof::by_text(grant.name.clone(), grant.token);
     Ok((client, proof))
 }
 
 pub(crate) async fn release(release: &ReleaseArgs) -> Result<(), Exit> {
-    let (client, proof) = proved(&release.grant, &release.service)?;
+    let (client, proof) = connect_with_proof(&release.grant, &release.service)?;
     let to = release.to.map(TicketId::new);
     if release.trial.explain {
         let ask = match to {
             Some(to) => ClientRequest::Transfer { proof, to },
             None => ClientRequest::release(proof),
         };
-        return explained(&client, ask, OutputFormat::Table).await;
+        return print_dry_run(&client, ask, OutputFormat::Table).await;
     }
     if let Some(to) = to {
         let handed = client.transfer(proof, to).await;
-        handed.map_err(|error| lost_or(&error, with_holders))?;
-        return print::line("Transferred.");
+        handed.map_err(|error| lost_or_other_error(&error, error_with_holders))?;
+        return print::print_line("Transferred.");
     }
     let (key, fence) = (proof.key.clone(), proof.fence);
     if !client.release(proof).await? {
-        return print::line("Released.");
+        return print::print_line("Released.");
     }
-    match grant_end::how(&client, key, fence).await {
-        None => print::line("The lock had already ended."),
+    match grant_end::find_loss_reason(&client, key, fence).await {
+        None => print::print_line("The lock had already ended."),
         Some(how) => {
             let message = format!("the lock was lost before it was released: {how}");
             Err(Exit::new(Code::Lost, message))
@@ -195,22 +205,22 @@ pub(crate) async fn release(release: &ReleaseArgs) -> Result<(), Exit> {
     }
 }
 
-pub(crate) async fn show(show: &ShowArgs) -> Result<(), Exit> {
-    let client = service(&show.view.service)?;
+pub(crate) async fn show_lock(show: &ShowArgs) -> Result<(), Exit> {
+    let client = connect_client(&show.view.service)?;
     let key = show.name.clone();
     let seen = match show.freshness.stale {
-        true => answered(client.inspect_stale(key)).await?,
-        false => answered(client.inspect(key)).await?,
+        true => await_with_notice(client.inspect_stale(key)).await?,
+        false => await_with_notice(client.inspect(key)).await?,
     };
     print::warn_if_stale(&seen);
     match show.view.output {
-        OutputFormat::Json => print::line(lock_view::json(&seen.value)),
-        OutputFormat::Table => print::lines(lock_view::lines(&seen.value)),
+        OutputFormat::Json => print::print_line(lock_view::to_json(&seen.value)),
+        OutputFormat::Table => print::print_lines(lock_view::format_lines(&seen.value)),
     }
 }
 
-pub(crate) async fn ls(ls: &LsArgs) -> Result<(), Exit> {
-    let client = service(&ls.view.service)?;
+pub(crate) async fn list_locks(ls: &LsArgs) -> Result<(), Exit> {
+    let client = connect_client(&ls.view.service)?;
     let mut table = TablePrinter::new(["LOCK", "MODE", "LEFT", "WAITING", "HOLDER"]);
     let mut listing = Listing {
         prefix: ls.prefix.as_deref().map_or_else(Bytes::new, path_prefix),
@@ -232,7 +242,7 @@ pub(crate) async fn ls(ls: &LsArgs) -> Result<(), Exit> {
                 false => client.list(listing).await,
             }
         };
-        let seen = answered(of_every_kind(
+        let seen = await_with_notice(read_with_reserved(
             ls.selector.as_ref(),
             ls.kinds,
             ls.view.output,
@@ -244,8 +254,8 @@ pub(crate) async fn ls(ls: &LsArgs) -> Result<(), Exit> {
         }
         let page = seen.value;
         match ls.view.output {
-            OutputFormat::Table => table.page(page.locks.iter().map(lock_view::row))?,
-            OutputFormat::Json => print::lines(page.locks.iter().map(lock_view::json))?,
+            OutputFormat::Table => table.print_page(page.locks.iter().map(lock_view::to_row))?,
+            OutputFormat::Json => print::print_lines(page.locks.iter().map(lock_view::to_json))?,
         }
         match page.locks.last() {
             Some(last) if page.more => listing.go_on_behind(last.key.clone(), last.waiting),
@@ -256,7 +266,7 @@ pub(crate) async fn ls(ls: &LsArgs) -> Result<(), Exit> {
 
 /// Reads with a selector that also selects the locks of limits and work queues. JSON has them only
 /// with `--reserved`, because released scripts do not expect them.
-pub(crate) async fn of_every_kind<T>(
+pub(crate) async fn read_with_reserved<T>(
     selector: Option<&Selector>,
     kinds: ReservedArgs,
     output: OutputFormat,
@@ -273,8 +283,8 @@ pub(crate) async fn of_every_kind<T>(
 }
 
 /// The error for a lock that was not acquired, with its holders.
-pub(crate) fn not_acquired(error: &Error) -> Exit {
-    let mut exit = with_holders(error);
+pub(crate) fn not_acquired_error(error: &Error) -> Exit {
+    let mut exit = error_with_holders(error);
     if error.is(codes::WAIT_TIMEOUT) {
         exit.code = Code::WaitTimeout;
     } else if UNAVAILABLE.iter().any(|code| error.is(*code)) {
@@ -285,23 +295,23 @@ pub(crate) fn not_acquired(error: &Error) -> Exit {
 
 /// The error for a request with a token. `other` describes all refusals but that of a grant which has
 /// ended.
-pub(crate) fn lost_or(error: &Error, other: fn(&Error) -> Exit) -> Exit {
+pub(crate) fn lost_or_other_error(error: &Error, other: fn(&Error) -> Exit) -> Exit {
     match error.is(codes::NOT_HELD) {
-        true => Exit::new(Code::Lost, with_holders(error)),
+        true => Exit::new(Code::Lost, error_with_holders(error)),
         false => other(error),
     }
 }
 
 /// The error for a refused request, with the holders of the lock.
-pub(crate) fn with_holders(error: &Error) -> Exit {
+pub(crate) fn error_with_holders(error: &Error) -> Exit {
     let by = error.rejection().map(|no| no.by.as_slice());
-    let mut exit = refused(error);
-    exit.message += &print::holders(by.unwrap_or_default());
+    let mut exit = refusal_error(error);
+    exit.message += &print::format_holders(by.unwrap_or_default());
     exit
 }
 
 /// The error for any other request.
-fn refused(error: &Error) -> Exit {
+fn refusal_error(error: &Error) -> Exit {
     let code = match error {
         _ if error.is_no_service() => Code::NoService,
         Error::Key(_) | Error::Options(_) | Error::Failed(Failed::Invalid(_)) => Code::Usage,
@@ -313,7 +323,7 @@ fn refused(error: &Error) -> Exit {
     let message = match error {
         _ if error.is(codes::BAD_PROOF) => format!("{error}: {NOT_OF_THIS_LOCK}"),
         _ if error.is(codes::UNKNOWN_ZONE) => {
-            format!("{error}: {}", suggested_commands::for_unknown_zone())
+            format!("{error}: {}", suggested_commands::unknown_zone_advice())
         }
         _ => error.to_string(),
     };
@@ -326,15 +336,15 @@ fn refused(error: &Error) -> Exit {
 
 impl From<Error> for Exit {
     fn from(error: Error) -> Self {
-        refused(&error)
+        refusal_error(&error)
     }
 }
 
 /// Handles an error of a command that follows events. An outage may be just what the user watches
 /// for, so the command reports it, and continues when a server answers again.
-pub(crate) fn outlast(error: &Error) -> Result<(), Exit> {
+pub(crate) fn tolerate_outage(error: &Error) -> Result<(), Exit> {
     if !error.is_no_service() || matches!(error, Error::Closed) {
-        return Err(refused(error));
+        return Err(refusal_error(error));
     }
     eprintln!("tenure: {error}");
     Ok(())

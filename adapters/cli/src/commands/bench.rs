@@ -20,7 +20,7 @@ mod resource_usage;
 mod tls;
 mod warm_up;
 
-use crate::args::endpoint;
+use crate::args::parse_endpoint;
 use crate::connect::credentials;
 use crate::output::exit::{Code, Exit};
 use clap::builder::RangedU64ValueParser;
@@ -41,7 +41,7 @@ use tenure_rt::net::Dialer;
 use tenure_rt::signal::Signals;
 use tenure_rt::sync::mpsc;
 use tenure_rt::{JoinHandle, block_on, clock, select, spawn};
-use tenure_server::console::progress::timed;
+use tenure_server::console::progress::show_elapsed;
 
 /// How the clients of a run reach the servers.
 struct Target {
@@ -57,7 +57,7 @@ trait BenchServers {
     /// Whether the default warm-up is over. Ask only while the servers are under load.
     fn is_warm(&self) -> Result<bool, Exit>;
     /// Whether the servers still use the disk for the load that has ended.
-    fn are_busy(&self) -> bool {
+    fn is_disk_busy(&self) -> bool {
         false
     }
     /// What all servers together have used so far.
@@ -93,18 +93,18 @@ pub(crate) struct BenchArgs {
           value_parser = clap::value_parser!(u16).range(1..=9))]
     pub(crate) servers: u16,
     /// Use these running servers: their addresses for native clients, or with --http for HTTP.
-    #[arg(long, value_name = "HOST:PORT", value_delimiter = ',', conflicts_with_all = ["servers", "data"], value_parser = endpoint)]
+    #[arg(long, value_name = "HOST:PORT", value_delimiter = ',', conflicts_with_all = ["servers", "data"], value_parser = parse_endpoint)]
     pub(crate) endpoints: Vec<String>,
     /// Number of clients, each with one connection and one request at a time.
     #[arg(long, value_name = "N", default_value_t = 64,
           value_parser = clap::value_parser!(u32).range(1..=10_000))]
     pub(crate) clients: u32,
     /// Duration of the measurement, or of each turn of a comparison. It lasts until at least one cycle is complete.
-    #[arg(long, value_name = "SECONDS", default_value_t = 5.0, value_parser = seconds)]
+    #[arg(long, value_name = "SECONDS", default_value_t = 5.0, value_parser = parse_seconds)]
     pub(crate) seconds: f64,
     /// Duration of the warm-up before the measurement. By default 1 s, and for new servers of Tenure up to 30 s more, until the
     /// segments of their logs have reached the full size.
-    #[arg(long, value_name = "SECONDS", value_parser = seconds)]
+    #[arg(long, value_name = "SECONDS", value_parser = parse_seconds)]
     pub(crate) warm_up: Option<f64>,
     /// Let all clients take the same lock. By default each has its own.
     #[arg(long)]
@@ -162,7 +162,7 @@ pub(crate) struct BenchArgs {
 }
 
 /// Parses a number of seconds that a [`Duration`] can hold.
-fn seconds(text: &str) -> Result<f64, String> {
+fn parse_seconds(text: &str) -> Result<f64, String> {
     let seconds = text.parse::<f64>().map_err(|error| error.to_string())?;
     match Duration::try_from_secs_f64(seconds) {
         Ok(_) => Ok(seconds),
@@ -173,9 +173,8 @@ fn seconds(text: &str) -> Result<f64, String> {
 /// The result of a bench.
 trait BenchResult {
     /// The result as one line of JSON.
-    fn json(&self) -> String;
-    /// The result as a table.
-    fn table(&self) -> String;
+    fn to_json(&self) -> String;
+    fn to_table(&self) -> String;
 }
 
 pub(crate) fn run(bench: &BenchArgs) -> Result<(), Exit> {
@@ -184,49 +183,48 @@ pub(crate) fn run(bench: &BenchArgs) -> Result<(), Exit> {
         // Dropping the measurement ends its servers, and removes their files.
         select! { biased;
             signal = stop.recv() => Ok(Err(signal)),
-            outcome = measured(bench) => outcome.map(Ok),
+            outcome = run_chosen_bench(bench) => outcome.map(Ok),
         }
     })??;
     let outcome = outcome.unwrap_or_else(|signal| std::process::exit(128 + signal));
     let text = match bench.json {
-        true => outcome.json(),
-        false => outcome.table(),
+        true => outcome.to_json(),
+        false => outcome.to_table(),
     };
-    crate::commands::serve::print(&text);
+    crate::commands::serve::print_unbuffered(&text);
     Ok(())
 }
 
-/// Runs the chosen measurement.
-async fn measured(bench: &BenchArgs) -> Result<Box<dyn BenchResult>, Exit> {
+async fn run_chosen_bench(bench: &BenchArgs) -> Result<Box<dyn BenchResult>, Exit> {
     Ok(if let Some(times) = bench.failover {
         Box::new(failover::measure(bench, times).await?)
     } else if bench.catch_up {
         Box::new(catchup::measure(bench).await?)
     } else if bench.waiters + bench.listeners > 0 {
         Box::new(idle_clients::measure(bench).await?)
-    } else if compare::is_asked_for(bench) {
+    } else if compare::is_requested(bench) {
         Box::new(compare::measure(bench).await?)
     } else if bench.tls {
         Box::new(tls::measure(bench).await?)
     } else {
-        Box::new(measure(bench).await?)
+        Box::new(measure_throughput(bench).await?)
     })
 }
 
-async fn measure(bench: &BenchArgs) -> Result<RunReport, Exit> {
-    let speaks = ClientProtocol::of(bench);
+async fn measure_throughput(bench: &BenchArgs) -> Result<RunReport, Exit> {
+    let speaks = ClientProtocol::from_args(bench);
     let (servers, counted, cold_start) = if bench.endpoints.is_empty() {
         let own = LocalCluster::start(bench).await?;
-        let counted = count(bench, speaks, &own, "").await?;
-        (own.count(), counted, Some(own.cold_start))
+        let counted = measure_servers(bench, speaks, &own, "").await?;
+        (own.server_count(), counted, Some(own.cold_start))
     } else {
         let target = Target {
             speaks,
-            endpoints: resolve(&bench.endpoints).await?,
+            endpoints: resolve_endpoints(&bench.endpoints).await?,
             dialer: credentials::dialer().clone(),
             api_key: ApiKey(credentials::api_key().unwrap_or_default()),
         };
-        let counted = count_at(bench, target, None, "").await?;
+        let counted = measure_target(bench, target, None, "").await?;
         (bench.endpoints.len(), counted, None)
     };
     Ok(RunReport {
@@ -247,22 +245,22 @@ struct Measurement {
 }
 
 /// Runs the clients against servers of this bench.
-async fn count(
+async fn measure_servers(
     bench: &BenchArgs,
     speaks: ClientProtocol,
     own: &dyn BenchServers,
     turn: &str,
 ) -> Result<Measurement, Exit> {
-    count_at(bench, own.target(speaks), Some(own), turn).await
+    measure_target(bench, own.target(speaks), Some(own), turn).await
 }
 
 /// The name of a side's turn in a comparison, for the progress line. `round` counts from 1.
-fn turn(bench: &BenchArgs, round: u16, side: &str) -> String {
+fn turn_label(bench: &BenchArgs, round: u16, side: &str) -> String {
     format!(" (round {round} of {}, {side})", bench.rounds)
 }
 
 /// Runs the clients. What the servers use is measured only if they are those of this bench.
-async fn count_at(
+async fn measure_target(
     bench: &BenchArgs,
     target: Target,
     own: Option<&dyn BenchServers>,
@@ -281,10 +279,10 @@ async fn count_at(
             true => "bench/one".to_owned(),
             false => format!("bench/{number}"),
         };
-        let ran = client(Arc::clone(&target), Arc::clone(&state), number, key);
+        let ran = run_client(Arc::clone(&target), Arc::clone(&state), number, key);
         let tell = tell.clone();
         // One error is enough.
-        let report = move |error: &io::Error| drop(tell.try_send(no_service(error)));
+        let report = move |error: &io::Error| drop(tell.try_send(no_service_error(error)));
         clients.push(spawn(async { ran.await.inspect_err(report) }));
     }
     // The first error of a client ends the run, since there will be no result.
@@ -299,12 +297,12 @@ async fn count_at(
         }
         Ok::<(), Exit>(())
     };
-    timed(&format!("Warming up{turn}"), warm_up).await?;
+    show_elapsed(&format!("Warming up{turn}"), warm_up).await?;
     let before = usage()?;
     let begin = clock::now();
     state.phase.store(COUNT, Ordering::Relaxed);
     let what = format!("Measuring for {} s{turn}", bench.seconds);
-    timed(&what, run_for(bench.seconds)).await?;
+    show_elapsed(&what, run_for(bench.seconds)).await?;
     // Without a cycle there is no figure, and the ratio of two runs is no number.
     while !state.has_counted.load(Ordering::Relaxed) {
         run_for(OVERTIME_SECONDS).await?;
@@ -313,7 +311,7 @@ async fn count_at(
     let took = clock::now().since(begin);
     let usage = usage()?.since(&before);
 
-    let samples = Samples::sorted(results(clients).await?);
+    let samples = Samples::merge_sorted(join_clients(clients).await?);
     Ok(Measurement {
         took,
         samples,
@@ -332,7 +330,7 @@ enum ClientProtocol {
 }
 
 impl ClientProtocol {
-    const fn of(bench: &BenchArgs) -> Self {
+    const fn from_args(bench: &BenchArgs) -> Self {
         // `--etcd` implies HTTP, unless `--native` is given.
         let is_implied = bench.etcd.is_some() && !bench.native && !bench.against_http;
         if bench.http || is_implied {
@@ -358,7 +356,7 @@ impl BenchClient {
         let by = (&target.dialer, &target.api_key);
         Ok(match target.speaks {
             ClientProtocol::Native => Self::Native(
-                native_client::NativeClient::connect_by(by, at, key)
+                native_client::NativeClient::connect_with(by, at, key)
                     .await?
                     .into(),
             ),
@@ -376,20 +374,20 @@ impl BenchClient {
     }
 
     /// Takes and releases the client's lock. Returns the time at which it held the lock.
-    async fn cycle(&mut self) -> io::Result<HostTime> {
+    async fn lock_and_release(&mut self) -> io::Result<HostTime> {
         match self {
-            Self::Native(client) => client.cycle().await,
-            Self::Http(client) => client.cycle().await,
-            Self::EtcdGateway(client) => client.cycle().await,
-            Self::EtcdGrpc(client) => client.cycle().await,
-            Self::Redis(client) => client.cycle().await,
+            Self::Native(client) => client.lock_and_release().await,
+            Self::Http(client) => client.lock_and_release().await,
+            Self::EtcdGateway(client) => client.lock_and_release().await,
+            Self::EtcdGrpc(client) => client.lock_and_release().await,
+            Self::Redis(client) => client.lock_and_release().await,
         }
     }
 }
 
 /// Runs a client until the end of the run. Counts only cycles that lie completely in the counting
 /// phase.
-async fn client(
+async fn run_client(
     target: Arc<Target>,
     state: Arc<RunState>,
     number: u32,
@@ -400,9 +398,9 @@ async fn client(
     let mut client = BenchClient::connect(&target, &key, number).await?;
     while phase() != STOP {
         let (before, begin) = (phase(), clock::now());
-        let held = client.cycle().await?;
+        let held = client.lock_and_release().await?;
         if before == COUNT && phase() == COUNT {
-            samples.note(held.since(begin), clock::now().since(begin));
+            samples.record(held.since(begin), clock::now().since(begin));
             state.has_counted.store(true, Ordering::Relaxed);
         }
     }
@@ -410,23 +408,28 @@ async fn client(
 }
 
 /// Waits for these clients to end. The first error ends the wait.
-async fn results<T>(clients: Vec<JoinHandle<io::Result<T>>>) -> Result<Vec<T>, Exit> {
+async fn join_clients<T>(clients: Vec<JoinHandle<io::Result<T>>>) -> Result<Vec<T>, Exit> {
     let mut all = Vec::new();
     for client in clients {
-        all.push(client.await.map_err(Exit::system)?.map_err(no_service)?);
+        all.push(
+            client
+                .await
+                .map_err(Exit::system)?
+                .map_err(no_service_error)?,
+        );
     }
     Ok(all)
 }
 
-async fn resolve(endpoints: &[String]) -> Result<Vec<SocketAddr>, Exit> {
+async fn resolve_endpoints(endpoints: &[String]) -> Result<Vec<SocketAddr>, Exit> {
     let mut found = Vec::new();
     for endpoint in endpoints {
-        let about = Exit::about(Code::Config, format!("--endpoints {endpoint}"));
+        let about = Exit::with_subject(Code::Config, format!("--endpoints {endpoint}"));
         found.push(tenure_rt::net::resolve(endpoint).await.map_err(about)?);
     }
     Ok(found)
 }
 
-fn no_service(error: impl std::fmt::Display) -> Exit {
-    Exit::new(Code::NoService, error).with_reason()
+fn no_service_error(error: impl std::fmt::Display) -> Exit {
+    Exit::new(Code::NoService, error).mark_has_reason()
 }

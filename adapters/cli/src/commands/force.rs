@@ -1,8 +1,10 @@
 //! `revoke`, `force-unlock`, `kill`: an operator takes locks from their holders.
 
-use crate::args::{DryRunArgs, ViewArgs, duration, name, number, session};
-use crate::commands::acquire::{explained, user_name, with_holders};
-use crate::connect::client::service;
+use crate::args::{
+    DryRunArgs, ViewArgs, parse_duration, parse_lock_name, parse_number, parse_session,
+};
+use crate::commands::acquire::{error_with_holders, print_dry_run, user_name};
+use crate::connect::client::connect_client;
 use crate::output::exit::Exit;
 use crate::output::lock_view;
 use crate::output::print::{self, OutputFormat};
@@ -16,7 +18,7 @@ pub(crate) struct RevokeArgs {
     #[command(flatten)]
     taking: ForceArgs,
     /// Time for the holder to finish. It always keeps the lock until its current lease ends.
-    #[arg(long, value_name = "TIME", default_value = "0s", value_parser = duration)]
+    #[arg(long, value_name = "TIME", default_value = "0s", value_parser = parse_duration)]
     after: Duration,
 }
 
@@ -24,10 +26,10 @@ pub(crate) struct RevokeArgs {
 #[derive(Debug, Args)]
 pub(crate) struct ForceArgs {
     /// Name of the lock.
-    #[arg(value_name = "NAME", value_parser = name)]
+    #[arg(value_name = "NAME", value_parser = parse_lock_name)]
     name: Key,
     /// Fencing token of the holder, from `tenure show`. If the lock has changed hands since, nothing happens.
-    #[arg(long, value_name = "N", value_parser = number)]
+    #[arg(long, value_name = "N", value_parser = parse_number)]
     fence: u64,
     #[command(flatten)]
     cause: CauseArgs,
@@ -41,7 +43,7 @@ pub(crate) struct ForceArgs {
 #[derive(Debug, Args)]
 pub(crate) struct KillArgs {
     /// Session to end, from `tenure show` or `tenure sessions`.
-    #[arg(value_name = "SESSION", value_parser = session)]
+    #[arg(value_name = "SESSION", value_parser = parse_session)]
     session: SessionId,
     /// Confirm. The client may go on working: only a system that checks fencing tokens refuses its writes.
     #[arg(long, required = true)]
@@ -66,7 +68,7 @@ struct CauseArgs {
 }
 
 impl CauseArgs {
-    fn said(&self) -> tenure_client::Cause {
+    fn to_cause(&self) -> tenure_client::Cause {
         tenure_client::Cause {
             by: self.by.clone().unwrap_or_else(user_name),
             reason: self.reason.clone(),
@@ -75,44 +77,44 @@ impl CauseArgs {
 }
 
 pub(crate) async fn revoke(revoke: &RevokeArgs) -> Result<(), Exit> {
-    take(&revoke.taking, Some(print::millis(revoke.after))).await
+    force_unlock(&revoke.taking, Some(print::to_millis(revoke.after))).await
 }
 
 /// Revokes a lock after `after_ms`, or without that takes it from its holder at once.
-pub(crate) async fn take(taking: &ForceArgs, after_ms: Option<u64>) -> Result<(), Exit> {
-    let client = service(&taking.view.service)?;
+pub(crate) async fn force_unlock(taking: &ForceArgs, after_ms: Option<u64>) -> Result<(), Exit> {
+    let client = connect_client(&taking.view.service)?;
     let output = taking.view.output;
     let force = Force {
         key: taking.name.clone(),
         fence: Fence::new(taking.fence),
         after_ms,
-        cause: taking.cause.said(),
+        cause: taking.cause.to_cause(),
     };
     let seen = client.inspect(taking.name.clone()).await?.value;
     let mut holders = seen.holders.into_iter();
     let held = holders.find(|holder| holder.fence == force.fence);
     let others = held.map_or_else(Vec::new, |held| held.others);
     if taking.trial.explain {
-        explained(&client, ClientRequest::Force(force), output).await?;
-        let others = lock_view::others(&others).filter(|_| output == OutputFormat::Table);
-        return print::lines(others);
+        print_dry_run(&client, ClientRequest::Force(force), output).await?;
+        let others = lock_view::other_locks_line(&others).filter(|_| output == OutputFormat::Table);
+        return print::print_lines(others);
     }
     let forced = client.force_unlock(force).await;
     let forced = forced.map_err(|error| match error.is(codes::NOT_LEASED) {
         true => Exit::refused(format!("{error}: use `tenure force-unlock`")),
-        false => with_holders(&error),
+        false => error_with_holders(&error),
     })?;
-    print::forced(&taking.name, &others, &forced, after_ms, output)
+    print::print_forced_grant(&taking.name, &others, &forced, after_ms, output)
 }
 
-pub(crate) async fn kill(kill: &KillArgs) -> Result<(), Exit> {
-    let client = service(&kill.view.service)?;
+pub(crate) async fn kill_session(kill: &KillArgs) -> Result<(), Exit> {
+    let client = connect_client(&kill.view.service)?;
     let wanted = tenure_client::Kill {
         session: kill.session,
-        cause: kill.cause.said(),
+        cause: kill.cause.to_cause(),
     };
     if kill.trial.explain {
-        return explained(&client, ClientRequest::Kill(wanted), kill.view.output).await;
+        return print_dry_run(&client, ClientRequest::Kill(wanted), kill.view.output).await;
     }
-    print::killed(&client.kill_session(wanted).await?, kill.view.output)
+    print::print_killed_session(&client.kill_session(wanted).await?, kill.view.output)
 }

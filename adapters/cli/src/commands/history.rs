@@ -1,11 +1,14 @@
 //! `history`: the past events of locks. `watch`: their events as they happen.
 
-use crate::args::{FreshnessArgs, ReservedArgs, ViewArgs, name, prefix, selector};
-use crate::commands::acquire::{of_every_kind, outlast};
-use crate::connect::client::service;
+use crate::args::{
+    FreshnessArgs, ReservedArgs, ViewArgs, parse_lock_name, parse_prefix, selector_parser,
+};
+use crate::commands::acquire::{read_with_reserved, tolerate_outage};
+use crate::connect::client::connect_client;
 use crate::output::exit::Exit;
 use crate::output::print::{
-    OutputFormat, cause, lines, lock_name, millis, mode, shared, text, time, warn_if_stale,
+    OutputFormat, add_mode_to_json, format_cause, format_duration, format_lock_name, format_mode,
+    print_lines, safe_text, to_millis, warn_if_stale,
 };
 use crate::output::table::TablePrinter;
 use bytes::Bytes;
@@ -25,7 +28,7 @@ pub(crate) struct HistoryArgs {
     #[command(flatten)]
     of: EventScopeArgs,
     /// Maximum number of events.
-    #[arg(long, short = 'n', value_name = "N", default_value_t = 20, value_parser = events_count)]
+    #[arg(long, short = 'n', value_name = "N", default_value_t = 20, value_parser = parse_event_count)]
     limit: usize,
     #[command(flatten)]
     freshness: FreshnessArgs,
@@ -46,24 +49,24 @@ pub(crate) struct WatchArgs {
 #[derive(Debug, Args)]
 struct EventScopeArgs {
     /// Name of the lock. Default: all locks.
-    #[arg(value_name = "NAME", value_parser = name, conflicts_with_all = ["prefix", "selector"])]
+    #[arg(value_name = "NAME", value_parser = parse_lock_name, conflicts_with_all = ["prefix", "selector"])]
     name: Option<Key>,
     /// Only locks whose path begins with PREFIX.
-    #[arg(long, value_name = "PREFIX", value_parser = prefix)]
+    #[arg(long, value_name = "PREFIX", value_parser = parse_prefix)]
     prefix: Option<String>,
     /// Only locks on matching pairs, such as 'env="prod" and shard>=5u8'.
-    #[arg(long, value_name = "CONDITION", value_parser = selector(), overrides_with = "selector")]
+    #[arg(long, value_name = "CONDITION", value_parser = selector_parser(), overrides_with = "selector")]
     selector: Option<Selector>,
     /// Only events after this position: the `at` of an event in `--output json`.
-    #[arg(long, value_name = "MOMENT", value_parser = moment)]
+    #[arg(long, value_name = "MOMENT", value_parser = parse_event_id)]
     since: Option<EventId>,
     #[command(flatten)]
     kinds: ReservedArgs,
 }
 
 /// Prints the last events, or with `--since` the first ones after that position.
-pub(crate) async fn history(history: &HistoryArgs) -> Result<(), Exit> {
-    let client = service(&history.view.service)?;
+pub(crate) async fn print_history(history: &HistoryArgs) -> Result<(), Exit> {
+    let client = connect_client(&history.view.service)?;
     let read = async |selector| {
         let query = EventQuery {
             of: history.of.scope(selector),
@@ -75,7 +78,7 @@ pub(crate) async fn history(history: &HistoryArgs) -> Result<(), Exit> {
             false => client.history(query).await,
         }
     };
-    let seen = of_every_kind(
+    let seen = read_with_reserved(
         history.of.selector.as_ref(),
         history.of.kinds,
         history.view.output,
@@ -83,7 +86,7 @@ pub(crate) async fn history(history: &HistoryArgs) -> Result<(), Exit> {
     )
     .await?;
     warn_if_stale(&seen);
-    print(&seen, &mut head(), history.view.output)?;
+    print_events(&seen, &mut event_table(), history.view.output)?;
     let is_full = seen.value.transitions.len() >= history.limit;
     if history.of.since.is_none() && is_full {
         let limit = history.limit;
@@ -97,21 +100,21 @@ pub(crate) async fn history(history: &HistoryArgs) -> Result<(), Exit> {
 }
 
 /// Prints events as they happen, from now on or from the given position.
-pub(crate) async fn watch(watch: &WatchArgs) -> Result<(), Exit> {
-    let client = service(&watch.view.service)?;
+pub(crate) async fn watch_events(watch: &WatchArgs) -> Result<(), Exit> {
+    let client = connect_client(&watch.view.service)?;
     let begin = async |selector| client.watch(watch.of.scope(selector), watch.of.since).await;
-    let mut watching = of_every_kind(
+    let mut watching = read_with_reserved(
         watch.of.selector.as_ref(),
         watch.of.kinds,
         watch.view.output,
         begin,
     )
     .await?;
-    let mut table = head();
+    let mut table = event_table();
     loop {
         match watching.next().await {
-            Ok(seen) => print(&seen, &mut table, watch.view.output)?,
-            Err(error) => outlast(&error)?,
+            Ok(seen) => print_events(&seen, &mut table, watch.view.output)?,
+            Err(error) => tolerate_outage(&error)?,
         }
     }
 }
@@ -129,7 +132,7 @@ impl EventScopeArgs {
 }
 
 /// Prints events, the oldest first.
-fn print(
+fn print_events(
     seen: &Seen<EventPage>,
     table: &mut TablePrinter<7>,
     output: OutputFormat,
@@ -144,16 +147,16 @@ fn print(
             let mut rest = events.clone();
             let shown = events.filter(|event| {
                 rest.next();
-                !is_served(event, rest.as_slice())
+                !has_left_by_grant(event, rest.as_slice())
             });
-            table.page(shown.map(|event| row(event, now)))
+            table.print_page(shown.map(|event| event_row(event, now)))
         }
-        OutputFormat::Json => lines(events.map(|event| document(event, now))),
+        OutputFormat::Json => print_lines(events.map(|event| event_to_json(event, now))),
     }
 }
 
 /// Whether a claim left the queue because it was granted. In a table, `left` would read as "gave up".
-fn is_served(event: &LockEvent, later: &[LockEvent]) -> bool {
+fn has_left_by_grant(event: &LockEvent, later: &[LockEvent]) -> bool {
     let mut same_entry = later
         .iter()
         .take_while(|next| next.moment.slot == event.moment.slot);
@@ -163,27 +166,27 @@ fn is_served(event: &LockEvent, later: &[LockEvent]) -> bool {
             .is_some_and(|next| next.what == LockEventKind::Granted && next.holder == event.holder)
 }
 
-fn head() -> TablePrinter<7> {
+fn event_table() -> TablePrinter<7> {
     TablePrinter::new(["AGO", "EVENT", "LOCK", "MODE", "CLAIM", "HOLDER", "WHY"])
 }
 
-fn row(event: &LockEvent, now: ClusterTime) -> [String; 7] {
+fn event_row(event: &LockEvent, now: ClusterTime) -> [String; 7] {
     let claim = match event.claim {
         Claim::Grant(fence) => format!("fence {fence}"),
         Claim::Ticket(ticket) => format!("ticket {ticket}"),
     };
     [
-        time(millis(now.since(event.stamp))),
+        format_duration(to_millis(now.since(event.stamp))),
         event.what.name().to_owned(),
-        lock_name(&event.key),
-        mode(event.mode),
+        format_lock_name(&event.key),
+        format_mode(event.mode),
         claim,
-        text(&event.holder),
-        event.cause.as_ref().map(cause).unwrap_or_default(),
+        safe_text(&event.holder),
+        event.cause.as_ref().map(format_cause).unwrap_or_default(),
     ]
 }
 
-fn document(event: &LockEvent, now: ClusterTime) -> Value {
+fn event_to_json(event: &LockEvent, now: ClusterTime) -> Value {
     let (fence, ticket) = match event.claim {
         Claim::Grant(fence) => (Some(fence.get()), None),
         Claim::Ticket(ticket) => (None, Some(ticket.to_string())),
@@ -192,24 +195,24 @@ fn document(event: &LockEvent, now: ClusterTime) -> Value {
     let value = json!({
         "event": event.what.name(),
         "lock": event.key.to_string(),
-        "holder": crate::output::print::exact(&event.holder),
+        "holder": crate::output::print::json_text(&event.holder),
         "fence": fence,
         "ticket": ticket,
         "lock_delay_ms": event.delay_ms,
-        "by": cause.map(|cause| crate::output::print::exact(&cause.by)),
-        "reason": cause.map(|cause| crate::output::print::exact(&cause.reason)),
+        "by": cause.map(|cause| crate::output::print::json_text(&cause.by)),
+        "reason": cause.map(|cause| crate::output::print::json_text(&cause.reason)),
         "at": event.moment.to_string(),
-        "age_ms": millis(now.since(event.stamp)),
+        "age_ms": to_millis(now.since(event.stamp)),
     });
-    shared(value, event.mode)
+    add_mode_to_json(value, event.mode)
 }
 
-fn moment(text: &str) -> Result<EventId, String> {
+fn parse_event_id(text: &str) -> Result<EventId, String> {
     EventId::parse(text).ok_or_else(|| "expected a position such as 4711.2".to_owned())
 }
 
-fn events_count(text: &str) -> Result<usize, String> {
-    let count = values::number(text);
+fn parse_event_count(text: &str) -> Result<usize, String> {
+    let count = values::parse_integer(text);
     let count = count.filter(|count| (1..=HISTORY_PAGE_MAX).contains(count));
     count.ok_or_else(|| format!("expected a number from 1 to {HISTORY_PAGE_MAX}"))
 }

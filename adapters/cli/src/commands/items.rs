@@ -1,10 +1,13 @@
 //! `items`: lists work queues or the items of one, and retries or drops items.
 
-use crate::args::{ViewArgs, number, short_name};
+use crate::args::{ViewArgs, parse_number, parse_short_name};
 use crate::commands::paged_list::{ListArgs, ListRow};
-use crate::connect::client::service;
+use crate::connect::client::connect_client;
 use crate::output::exit::Exit;
-use crate::output::print::{OutputFormat, age, at_most, hex, joined, line, lines, text, time};
+use crate::output::print::{
+    OutputFormat, format_duration, format_optional_duration, format_rounded_up, join_with,
+    print_line, print_lines, safe_text, to_hex,
+};
 use clap::Args;
 use serde_json::{Value, json};
 use tenure_client::{
@@ -20,16 +23,16 @@ Examples:
   tenure items mails --failed --drop to=ann")]
 pub(crate) struct ItemsArgs {
     /// Name of the work queue. Default: list the queues that have items.
-    #[arg(value_name = "QUEUE", value_parser = short_name)]
+    #[arg(value_name = "QUEUE", value_parser = parse_short_name)]
     queue: Option<String>,
     /// Only items whose attempts are used up.
     #[arg(long, requires = "queue")]
     failed: bool,
     /// Retry at once, with a fresh count of attempts: one item, all failed items, or the failed items whose pairs match a condition.
-    #[arg(long, value_name = "ID|all|CONDITION", value_parser = chosen, requires = "queue", conflicts_with_all = ["drop", "selector", "sort"])]
+    #[arg(long, value_name = "ID|all|CONDITION", value_parser = parse_item_selection, requires = "queue", conflicts_with_all = ["drop", "selector", "sort"])]
     retry: Option<ItemSelection>,
     /// Remove one item, all items, or the items whose pairs match a condition. With --failed, only failed ones. Items that workers have stay.
-    #[arg(long, value_name = "ID|all|CONDITION", value_parser = chosen, requires = "queue", conflicts_with_all = ["selector", "sort"])]
+    #[arg(long, value_name = "ID|all|CONDITION", value_parser = parse_item_selection, requires = "queue", conflicts_with_all = ["selector", "sort"])]
     drop: Option<ItemSelection>,
     #[command(flatten)]
     list: ListArgs,
@@ -45,8 +48,8 @@ enum ItemSelection {
     Matching(Option<Selector>),
 }
 
-fn chosen(text: &str) -> Result<ItemSelection, String> {
-    if let Ok(id) = number(text) {
+fn parse_item_selection(text: &str) -> Result<ItemSelection, String> {
+    if let Ok(id) = parse_number(text) {
         return Ok(ItemSelection::One(ItemId::new(id)));
     }
     if text.trim().eq_ignore_ascii_case("all") {
@@ -59,11 +62,11 @@ fn chosen(text: &str) -> Result<ItemSelection, String> {
     )))
 }
 
-pub(crate) async fn items(items: &ItemsArgs) -> Result<(), Exit> {
-    let (client, output) = (service(&items.view.service)?, items.view.output);
+pub(crate) async fn run(items: &ItemsArgs) -> Result<(), Exit> {
+    let (client, output) = (connect_client(&items.view.service)?, items.view.output);
     let Some(queue) = &items.queue else {
         let read = async |paging| client.list_queues(paging).await;
-        return items.list.print(output, read).await;
+        return items.list.print_pages(output, read).await;
     };
     let state = items.failed.then_some(ItemState::Failed);
     let (verb, changed) = match (items.retry.clone(), items.drop.clone()) {
@@ -94,28 +97,28 @@ pub(crate) async fn items(items: &ItemsArgs) -> Result<(), Exit> {
         }
         (None, None) => {
             let read = async |paging| client.list_items(queue, state, paging).await;
-            return items.list.print(output, read).await;
+            return items.list.print_pages(output, read).await;
         }
     };
     let document = |item: &ItemId| json!({ "queue": queue, "item": item.to_string() });
     match (output, &*changed) {
-        (OutputFormat::Json, _) => lines(changed.iter().map(document)),
-        (OutputFormat::Table, [item]) => line(format!("{verb} item {item}.")),
-        (OutputFormat::Table, _) => line(format!("{verb} {} items.", changed.len())),
+        (OutputFormat::Json, _) => print_lines(changed.iter().map(document)),
+        (OutputFormat::Table, [item]) => print_line(format!("{verb} item {item}.")),
+        (OutputFormat::Table, _) => print_line(format!("{verb} {} items.", changed.len())),
     }
 }
 
 /// The exit status and the reason of a failed attempt.
-fn cause_of(failure: &ItemFailure) -> String {
+fn format_failure(failure: &ItemFailure) -> String {
     let status = failure
         .exit_status
         .map(|status| format!("exit status {status}"));
-    let reason = (!failure.reason.is_empty()).then(|| text(&failure.reason));
-    joined(status.into_iter().chain(reason), ": ")
+    let reason = (!failure.reason.is_empty()).then(|| safe_text(&failure.reason));
+    join_with(status.into_iter().chain(reason), ": ")
 }
 
 /// The pairs of an item's channel, as `push` takes them. Empty if it has none.
-pub(crate) fn channel_of(item: &ItemView) -> String {
+pub(crate) fn format_channel(item: &ItemView) -> String {
     let pairs = item.channel.own_pairs();
     pairs.map(|pairs| pairs.to_string()).unwrap_or_default()
 }
@@ -143,15 +146,16 @@ impl ListRow<8> for ItemView {
             self.id.to_string(),
             self.state.name().to_owned(),
             attempts,
-            time(self.age_ms),
-            self.remaining_ms.map_or_else(|| age(None), at_most),
-            text(channel_of(self)),
-            text(last_worker.map_or(&self.holder, |failure| &failure.worker)),
-            failure.map(cause_of).unwrap_or_default(),
+            format_duration(self.age_ms),
+            self.remaining_ms
+                .map_or_else(|| format_optional_duration(None), format_rounded_up),
+            safe_text(format_channel(self)),
+            safe_text(last_worker.map_or(&self.holder, |failure| &failure.worker)),
+            failure.map(format_failure).unwrap_or_default(),
         ]
     }
 
-    fn json(&self) -> Value {
+    fn to_json(&self) -> Value {
         let data = str::from_utf8(&self.data).ok();
         let attempts_max = Some(self.attempts_max).filter(|max| *max > 0);
         let failure = |failure: &ItemFailure| {
@@ -164,11 +168,11 @@ impl ListRow<8> for ItemView {
         json!({
             "item": self.id.to_string(),
             "queue": self.channel.queue(),
-            "channel": channel_of(self),
+            "channel": format_channel(self),
             "lock": self.channel.to_string(),
             "state": self.state.name(),
             "data": data,
-            "data_hex": data.is_none().then(|| hex(&self.data)),
+            "data_hex": data.is_none().then(|| to_hex(&self.data)),
             "priority": self.priority,
             "attempts": self.attempts,
             "attempts_max": attempts_max,
@@ -177,11 +181,11 @@ impl ListRow<8> for ItemView {
             "age_ms": self.age_ms,
             "remaining_ms": self.remaining_ms,
             "fence": self.fence.map(Fence::get),
-            "holder": self.fence.map(|_| crate::output::print::exact(&self.holder)),
+            "holder": self.fence.map(|_| crate::output::print::json_text(&self.holder)),
         })
     }
 
-    fn after(&self) -> Key {
+    fn page_key(&self) -> Key {
         self.cursor()
     }
 }
@@ -199,17 +203,17 @@ impl ListRow<7> for QueueView {
 
     fn cells(&self) -> [String; 7] {
         [
-            text(&self.name),
+            safe_text(&self.name),
             self.depth.to_string(),
             self.ready.to_string(),
             self.taken.to_string(),
             self.failed.to_string(),
-            age(self.oldest_ms),
+            format_optional_duration(self.oldest_ms),
             self.workers.to_string(),
         ]
     }
 
-    fn json(&self) -> Value {
+    fn to_json(&self) -> Value {
         json!({
             "queue": self.name,
             "depth": self.depth,
@@ -222,7 +226,7 @@ impl ListRow<7> for QueueView {
         })
     }
 
-    fn after(&self) -> Key {
+    fn page_key(&self) -> Key {
         self.cursor()
     }
 }

@@ -1,17 +1,17 @@
 //! `limit`: adds, overrides, lists and removes limits. Also the limits in the output of `explain`.
 
-use crate::args::{ClaimArgs, ServiceArgs, ViewArgs, group, short_name};
+use crate::args::{ClaimArgs, ServiceArgs, ViewArgs, group_parser, parse_short_name};
 use crate::commands::paged_list::{ListArgs, ListRow};
-use crate::connect::client::{SILENCE, service};
+use crate::connect::client::{NOTICE_DELAY, connect_client};
 use crate::output::exit::Exit;
-use crate::output::print::{OutputFormat, holder_json, joined, line, text};
+use crate::output::print::{OutputFormat, holder_json, join_with, print_line, safe_text};
 use crate::output::table::TablePrinter;
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 use tenure_client::{Client, Error, Group, Key, LimitQuery, LimitView, Paging, codes};
 use tenure_core::base::hash::hash64;
 use tenure_core::base::limits::PERMITS_MAX;
-use tenure_core::base::values::{self, bare};
+use tenure_core::base::values::{self, trim_pasted};
 use tenure_core::protocol::key::check_name;
 use tenure_rt::clock;
 
@@ -29,10 +29,10 @@ Example:
   tenure lock --limits repo=web -- ./build.sh      # counts in that limit")]
     Add {
         /// Name of the limit, such as per-repo.
-        #[arg(value_name = "LIMIT", value_parser = short_name)]
+        #[arg(value_name = "LIMIT", value_parser = parse_short_name)]
         limit: String,
         /// Pairs that a claim must have, such as user,kind=build. A name without a value counts each value separately.
-        #[arg(long, value_name = "NAMES", value_parser = group(), overrides_with = "group")]
+        #[arg(long, value_name = "NAMES", value_parser = group_parser(), overrides_with = "group")]
         group: Group,
         #[command(flatten)]
         setting: LimitSettingArgs,
@@ -41,13 +41,13 @@ Example:
     #[command(after_help = "Example:  tenure limit override per-repo repo=web --max 10")]
     Override {
         /// Name of the limit.
-        #[arg(value_name = "LIMIT", value_parser = short_name)]
+        #[arg(value_name = "LIMIT", value_parser = parse_short_name)]
         limit: String,
         /// Pairs of the claims for which the override counts instead of the limit.
-        #[arg(value_name = "PAIRS", value_parser = group())]
+        #[arg(value_name = "PAIRS", value_parser = group_parser())]
         pairs: Group,
         /// Name of the override. Default: made of its values.
-        #[arg(long, value_name = "NAME", value_parser = short_name)]
+        #[arg(long, value_name = "NAME", value_parser = parse_short_name)]
         name: Option<String>,
         #[command(flatten)]
         setting: LimitSettingArgs,
@@ -56,7 +56,7 @@ Example:
     #[command(alias = "list")]
     Ls {
         /// Only this limit and its overrides.
-        #[arg(value_name = "LIMIT", value_parser = full_name)]
+        #[arg(value_name = "LIMIT", value_parser = parse_limit_name)]
         limit: Option<String>,
         #[command(flatten)]
         list: ListArgs,
@@ -66,7 +66,7 @@ Example:
     /// Remove an override, or a limit with its overrides.
     Rm {
         /// Name of the limit, or LIMIT/OVERRIDE, as `tenure limit ls` prints it.
-        #[arg(value_name = "LIMIT", value_parser = full_name)]
+        #[arg(value_name = "LIMIT", value_parser = parse_limit_name)]
         limit: String,
         #[command(flatten)]
         service: ServiceArgs,
@@ -77,7 +77,7 @@ Example:
 #[derive(Debug, Args)]
 pub(crate) struct LimitSettingArgs {
     /// Most permits at once for each combination of values; 0 refuses all claims, `none` only counts them.
-    #[arg(long, value_name = "N|none", value_parser = maximum)]
+    #[arg(long, value_name = "N|none", value_parser = parse_maximum)]
     max: LimitMaximum,
     #[command(flatten)]
     view: ViewArgs,
@@ -87,8 +87,8 @@ pub(crate) struct LimitSettingArgs {
 #[derive(Clone, Copy, Debug)]
 struct LimitMaximum(Option<u32>);
 
-fn maximum(text: &str) -> Result<LimitMaximum, String> {
-    match values::number(text) {
+fn parse_maximum(text: &str) -> Result<LimitMaximum, String> {
+    match values::parse_integer(text) {
         Some(max @ ..=PERMITS_MAX) => Ok(LimitMaximum(Some(max))),
         None if values::is_unbounded(text) => Ok(LimitMaximum(None)),
         _ => Err(format!("expected 0 to {PERMITS_MAX}, or none")),
@@ -96,18 +96,18 @@ fn maximum(text: &str) -> Result<LimitMaximum, String> {
 }
 
 /// Parses `LIMIT` or `LIMIT/OVERRIDE`.
-fn full_name(text: &str) -> Result<String, String> {
-    let names = bare(text).splitn(2, '/').map(short_name);
+fn parse_limit_name(text: &str) -> Result<String, String> {
+    let names = trim_pasted(text).splitn(2, '/').map(parse_short_name);
     Ok(names.collect::<Result<Vec<_>, _>>()?.join("/"))
 }
 
-pub(crate) async fn limit(command: &LimitCommand) -> Result<(), Exit> {
+pub(crate) async fn run(command: &LimitCommand) -> Result<(), Exit> {
     match command {
         LimitCommand::Add {
             limit,
             group,
             setting,
-        } => set(limit, group, setting).await,
+        } => set_limit(limit, group, setting).await,
         LimitCommand::Override {
             limit,
             pairs,
@@ -117,22 +117,24 @@ pub(crate) async fn limit(command: &LimitCommand) -> Result<(), Exit> {
             if name.is_none() && pairs.pairs().iter().all(|(_, value)| value.is_none()) {
                 return Err(Exit::usage(NO_VALUE));
             }
-            let name = name.clone().unwrap_or_else(|| name_of(pairs));
-            set(&format!("{limit}/{name}"), pairs, setting).await
+            let name = name.clone().unwrap_or_else(|| derive_override_name(pairs));
+            set_limit(&format!("{limit}/{name}"), pairs, setting).await
         }
         LimitCommand::Ls { limit, list, view } => {
-            let client = service(&view.service)?;
-            let read = async |paging| client.list_limits(query(limit.clone(), paging)).await;
-            list.print(view.output, read).await
+            let client = connect_client(&view.service)?;
+            let read = async |paging| client.list_limits(limit_query(limit.clone(), paging)).await;
+            list.print_pages(view.output, read).await
         }
-        LimitCommand::Rm { limit, service: at } => match service(at)?.remove_limit(limit).await? {
-            0 => line(format!("Removed {limit}.")),
-            count => line(format!("Removed {limit}, and its overrides: {count}.")),
-        },
+        LimitCommand::Rm { limit, service: at } => {
+            match connect_client(at)?.remove_limit(limit).await? {
+                0 => print_line(format!("Removed {limit}.")),
+                count => print_line(format!("Removed {limit}, and its overrides: {count}.")),
+            }
+        }
     }
 }
 
-const fn query(name: Option<String>, paging: Paging) -> LimitQuery {
+const fn limit_query(name: Option<String>, paging: Paging) -> LimitQuery {
     let pairs = None;
     LimitQuery {
         name,
@@ -143,7 +145,7 @@ const fn query(name: Option<String>, paging: Paging) -> LimitQuery {
 
 /// The name of an override: its values, if they are texts that fit a name. Otherwise their letters
 /// and a hash, so that other values get another name.
-fn name_of(group: &Group) -> String {
+fn derive_override_name(group: &Group) -> String {
     let texts = group.pairs().into_iter().map(|(name, value)| match value {
         Some(tenure_client::Value::String(text)) => Some(text),
         Some(_) => None,
@@ -155,43 +157,43 @@ fn name_of(group: &Group) -> String {
         .unwrap_or_else(|| {
             let pairs = group.to_string();
             let words = pairs.split(|letter: char| !letter.is_ascii_alphanumeric());
-            let words = joined(words.filter(|word| !word.is_empty()), "-");
+            let words = join_with(words.filter(|word| !word.is_empty()), "-");
             let name = format!("{words:.48}-{:08x}", hash64(pairs.as_bytes()) >> 32);
             name.trim_start_matches('-').to_owned()
         })
 }
 
-async fn set(name: &str, group: &Group, setting: &LimitSettingArgs) -> Result<(), Exit> {
-    let client = service(&setting.view.service)?;
+async fn set_limit(name: &str, group: &Group, setting: &LimitSettingArgs) -> Result<(), Exit> {
+    let client = connect_client(&setting.view.service)?;
     let is_new = match client.set_limit(name, group.clone(), setting.max.0).await {
         Err(error) if error.is(codes::LIMIT_CONFLICT) && name.contains('/') => {
             return Err(override_conflict(&client, name, error).await);
         }
         is_new => is_new?,
     };
-    let row = named(&client, name).await?;
+    let row = fetch_limit(&client, name).await?;
     let row = row.ok_or_else(|| Exit::refused(format!("another client has removed {name}")))?;
     if let Some((limit, _)) = name.split_once('/')
-        && let Ok(Some(limit)) = named(&client, limit).await
+        && let Ok(Some(limit)) = fetch_limit(&client, limit).await
         && let Some(doubt) = row.group.doubt_as_override_of(&limit.group)
     {
         let undo = format!("to remove it, run `tenure limit rm {name}`");
-        eprintln!("tenure: warning: {}; {undo}", text(doubt));
+        eprintln!("tenure: warning: {}; {undo}", safe_text(doubt));
     }
     if setting.view.output == OutputFormat::Json {
-        let mut json = row.json();
+        let mut json = row.to_json();
         json["created"] = is_new.into();
-        return line(json);
+        return print_line(json);
     }
     let verb = if is_new { "Added" } else { "Changed" };
     let bound = row.max.map(|max| format!("at most {max} at once"));
     let bound = bound.as_deref().unwrap_or("no maximum");
-    let (group, uncounted) = (text(row.group.to_string()), row.uncounted.unwrap_or(0));
-    line(format!("{verb} {name}: {bound} for each {{{group}}}."))?;
+    let (group, uncounted) = (safe_text(row.group.to_string()), row.uncounted.unwrap_or(0));
+    print_line(format!("{verb} {name}: {bound} for each {{{group}}}."))?;
     match uncounted {
         0 => Ok(()),
-        1 => line("1 running job began before this limit and is not counted."),
-        _ => line(format!(
+        1 => print_line("1 running job began before this limit and is not counted."),
+        _ => print_line(format!(
             "{uncounted} running jobs began before this limit and are not counted."
         )),
     }
@@ -204,10 +206,10 @@ pub(crate) async fn warn_if_unlimited(client: &Client, claim: &ClaimArgs) {
         pairs: Some(pairs.clone()),
         ..LimitQuery::default()
     };
-    if let Some(Ok(limits)) = clock::timeout(SILENCE, client.list_limits(query)).await
+    if let Some(Ok(limits)) = clock::timeout(NOTICE_DELAY, client.list_limits(query)).await
         && limits.value.rows.is_empty()
     {
-        let pairs = text(pairs.to_string());
+        let pairs = safe_text(pairs.to_string());
         eprintln!(
             "tenure: warning: no limit applies to {pairs}: compare the pairs with `tenure limit ls`"
         );
@@ -215,8 +217,8 @@ pub(crate) async fn warn_if_unlimited(client: &Client, claim: &ClaimArgs) {
 }
 
 /// The limit or override with this name.
-async fn named(client: &Client, name: &str) -> Result<Option<LimitView>, Error> {
-    let query = query(Some(name.to_owned()), Paging::default());
+async fn fetch_limit(client: &Client, name: &str) -> Result<Option<LimitView>, Error> {
+    let query = limit_query(Some(name.to_owned()), Paging::default());
     let rows = client.list_limits(query).await?.value.rows;
     Ok(rows.into_iter().find(|row| row.name == name))
 }
@@ -224,10 +226,10 @@ async fn named(client: &Client, name: &str) -> Result<Option<LimitView>, Error> 
 /// The error for an override that conflicts with its limit or with another override.
 async fn override_conflict(client: &Client, name: &str, error: Error) -> Exit {
     let mut exit = Exit::from(error);
-    exit.message = match named(client, name).await {
+    exit.message = match fetch_limit(client, name).await {
         Ok(Some(other)) => format!(
             "the override {name} exists for other pairs, {{{}}}: choose another name with --name",
-            text(other.group.to_string())
+            safe_text(other.group.to_string())
         ),
         Ok(None) | Err(_) => format!(
             "{}; this override is named {name}, and --name changes that",
@@ -237,7 +239,7 @@ async fn override_conflict(client: &Client, name: &str, error: Error) -> Exit {
     exit
 }
 
-fn or_none(number: Option<impl ToString>) -> String {
+fn format_or_none(number: Option<impl ToString>) -> String {
     number.map_or_else(|| "none".to_owned(), |number| number.to_string())
 }
 
@@ -246,11 +248,17 @@ impl ListRow<5> for LimitView {
 
     fn cells(&self) -> [String; 5] {
         let (used, waiting) = (self.used.to_string(), self.waiting.to_string());
-        let group = text(self.group.to_string());
-        [text(&self.name), or_none(self.max), used, waiting, group]
+        let group = safe_text(self.group.to_string());
+        [
+            safe_text(&self.name),
+            format_or_none(self.max),
+            used,
+            waiting,
+            group,
+        ]
     }
 
-    fn json(&self) -> Value {
+    fn to_json(&self) -> Value {
         json!({
             "limit": self.name,
             "group": self.group.to_string(),
@@ -261,7 +269,7 @@ impl ListRow<5> for LimitView {
         })
     }
 
-    fn after(&self) -> Key {
+    fn page_key(&self) -> Key {
         self.cursor()
     }
 }
@@ -270,15 +278,15 @@ impl ListRow<5> for LimitView {
 pub(crate) struct ApplyingLimits(Vec<LimitView>);
 
 impl ApplyingLimits {
-    pub(crate) async fn of(client: &Client, pairs: &Key) -> Result<Self, Exit> {
+    pub(crate) async fn fetch(client: &Client, pairs: &Key) -> Result<Self, Exit> {
         Ok(Self(client.explain_limits(pairs.clone()).await?))
     }
 
-    pub(crate) fn json(&self) -> Value {
+    pub(crate) fn to_json(&self) -> Value {
         let each = self.0.iter().map(|limit| {
-            let mut json = limit.json();
-            json["replaced_by"] = self.overrides_of(limit).collect();
-            json["room"] = room(limit).filter(|_| !limit.is_replaced).into();
+            let mut json = limit.to_json();
+            json["replaced_by"] = self.override_names(limit).collect();
+            json["room"] = free_permits(limit).filter(|_| !limit.is_replaced).into();
             json["holders"] = limit.holders.iter().map(holder_json).collect();
             json
         });
@@ -287,17 +295,17 @@ impl ApplyingLimits {
 
     pub(crate) fn print(&self) -> Result<(), Exit> {
         if self.0.is_empty() {
-            return line("No limit applies to these pairs.");
+            return print_line("No limit applies to these pairs.");
         }
         let rows = self.0.iter().map(|limit| {
             let [name, max, used, waiting, group] = limit.cells();
-            let names = limit.holders.iter().map(|by| text(&by.holder));
+            let names = limit.holders.iter().map(|by| safe_text(&by.holder));
             let (room, last) = match limit.is_replaced {
                 true => {
-                    let by = joined(self.overrides_of(limit).map(text), ", ");
+                    let by = join_with(self.override_names(limit).map(safe_text), ", ");
                     (None, format!("(replaced by {by})"))
                 }
-                false => (room(limit), joined(names, ", ")),
+                false => (free_permits(limit), join_with(names, ", ")),
             };
             let room = room.map_or_else(|| "-".to_owned(), |room| room.to_string());
             [name, max, used, room, waiting, group, last]
@@ -305,30 +313,31 @@ impl ApplyingLimits {
         let head = [
             "LIMIT", "MAX", "USED", "ROOM", "WAITING", "GROUP", "HOLDERS",
         ];
-        TablePrinter::new(head).page(rows)
+        TablePrinter::new(head).print_page(rows)
     }
 
     /// The names of the overrides that count instead of a limit.
-    fn overrides_of<'a>(&'a self, limit: &'a LimitView) -> impl Iterator<Item = &'a str> {
+    fn override_names<'a>(&'a self, limit: &'a LimitView) -> impl Iterator<Item = &'a str> {
         let names = self.0.iter().map(|other| other.name.as_str());
         names.filter(|name| name.split_once('/').is_some_and(|(of, _)| of == limit.name))
     }
 }
 
 /// The permits that are left. `None` if the limit has no maximum.
-fn room(limit: &LimitView) -> Option<u64> {
+fn free_permits(limit: &LimitView) -> Option<u64> {
     let max = limit.max.map(u64::from);
     max.map(|max| max.saturating_sub(limit.used))
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{Group, check_name, name_of};
+    use super::{Group, check_name, derive_override_name};
     use std::collections::BTreeSet;
 
     #[test]
     fn overrides_with_other_values_get_other_valid_names() {
-        let name = |text: &str| name_of(&Group::from_text(text).expect("it is a group"));
+        let name =
+            |text: &str| derive_override_name(&Group::from_text(text).expect("it is a group"));
         assert_eq!(name(r#"user="ann", repo="web""#), "web-ann");
         let long = |end: &str| format!("repo=\"{}{end}\"", "x".repeat(70));
         let odd = [

@@ -58,7 +58,7 @@ pub(crate) async fn run(lock: &LockArgs) -> Result<u8, Exit> {
 }
 
 /// Runs the command for the items of a work queue. Returns the exit status.
-pub(crate) async fn work(work: &WorkArgs) -> Result<u8, Exit> {
+pub(crate) async fn run_worker(work: &WorkArgs) -> Result<u8, Exit> {
     match work.run.attached {
         true => work::run_keeper(work).await,
         false => work::run_wrapper(work).await,

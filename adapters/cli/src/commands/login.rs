@@ -1,10 +1,12 @@
 //! `login` and `logout`: the saved API key that later commands use.
 
-use crate::args::{endpoint, http};
-use crate::connect::probe::is_native;
-use crate::connect::saved_login::{LoginFile, NO_API_KEY, SavedLogin, cluster_of, folder};
+use crate::args::{parse_endpoint, parse_http_address};
+use crate::connect::probe::is_native_port;
+use crate::connect::saved_login::{
+    LoginFile, NO_API_KEY, SavedLogin, authority_id_in_key, config_folder,
+};
 use crate::output::exit::{Code, Exit};
-use crate::output::print::{self, list};
+use crate::output::print::{self, array_or_empty};
 use clap::Args;
 use rustix::termios::{LocalModes, OptionalActions, tcgetattr, tcsetattr};
 use serde_json::Value;
@@ -13,38 +15,40 @@ use std::io::{self, IsTerminal as _, Write as _};
 use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 use tenure_client::Options;
-use tenure_core::base::values::{Address, bare};
+use tenure_core::base::values::{Address, trim_pasted};
 use tenure_rt::net::Dialer;
 use tenure_rt::spawn;
-use tenure_rt::tls::is_foreign;
-use tenure_server::client::{HttpRequest, ask_at, text_at};
+use tenure_rt::tls::is_other_cluster;
+use tenure_server::client::{HttpRequest, fetch_text, send_to_host};
 
 /// The arguments of `login`.
 #[derive(Debug, Args)]
 pub(crate) struct LoginArgs {
     /// A server or load balancer: a host, HOST:PORT with either port, or a URL. If a balancer's native port is not the one after
     /// its HTTP port, give both addresses.
-    #[arg(value_name = "ADDRESS", required = true, value_delimiter = ',', value_parser = endpoint)]
+    #[arg(value_name = "ADDRESS", required = true, value_delimiter = ',', value_parser = parse_endpoint)]
     at: Vec<String>,
 }
 
 /// Checks an API key at a server, and saves the key and the addresses of the servers.
 pub(crate) async fn login(login: &LoginArgs) -> Result<(), Exit> {
-    let folder = folder().ok_or_else(|| {
+    let folder = config_folder().ok_or_else(|| {
         let what = "neither HOME nor XDG_CONFIG_HOME is set: use TENURE_API_KEY";
         Exit::config(what)
     })?;
-    let api_key = ask_for_key()?;
-    let dialer = cluster_of(&api_key).and_then(Dialer::trusting);
+    let api_key = prompt_for_key()?;
+    let dialer = authority_id_in_key(&api_key).and_then(Dialer::trusting);
     let dialer = dialer.ok_or_else(|| Exit::usage(NO_API_KEY))?;
-    let (at, native) = sort_ports(&dialer, &login.at).await?;
+    let (at, native) = classify_addresses(&dialer, &login.at).await?;
     let ask = |path| HttpRequest {
         api_key: Some(&api_key),
         ..HttpRequest::get(path)
     };
-    let silent = Exit::about(Code::NoService, &at);
+    let silent = Exit::with_subject(Code::NoService, &at);
     let read = async |path| {
-        let (status, answer) = ask_at(&dialer, &at, &ask(path)).await.map_err(&silent)?;
+        let (status, answer) = send_to_host(&dialer, &at, &ask(path))
+            .await
+            .map_err(&silent)?;
         if status != 200 {
             let why = answer["detail"].as_str();
             let why = why.unwrap_or("it refuses the API key");
@@ -60,12 +64,13 @@ pub(crate) async fn login(login: &LoginArgs) -> Result<(), Exit> {
     let (me, cluster) = (read("/v1/me").await?, read("/v1/cluster").await?);
     let known = LoginFile {
         login: SavedLogin {
-            endpoints: endpoints(&dialer, &at, native, list(&cluster["servers"])).await,
+            endpoints: endpoints_to_save(&dialer, &at, native, array_or_empty(&cluster["servers"]))
+                .await,
             api_key: api_key.clone(),
         },
         urls: vec![at.clone()],
     };
-    let certificate = text_at(&dialer, &at, &ask("/ca.crt")).await;
+    let certificate = fetch_text(&dialer, &at, &ask("/ca.crt")).await;
     let (status, authority) = certificate.map_err(&silent)?;
     // The certificate of the cluster contains this name at every address, and each client that asks
     // for the name gets it.
@@ -73,9 +78,9 @@ pub(crate) async fn login(login: &LoginArgs) -> Result<(), Exit> {
         200 => "https://tenure.internal".to_owned(),
         _ => format!("http://{at}"),
     };
-    let curl = save(&folder, &known, (status == 200).then_some((authority, &at)));
-    let curl = curl.map_err(Exit::about(Code::System, folder.display()))?;
-    print::line(format!(
+    let curl = save_login(&folder, &known, (status == 200).then_some((authority, &at)));
+    let curl = curl.map_err(Exit::with_subject(Code::System, folder.display()))?;
+    print::print_line(format!(
         "Logged in as {}. For curl:  curl -K {} {url}/v1/locks",
         me["user"].as_str().unwrap_or("no user"),
         curl.display()
@@ -83,10 +88,13 @@ pub(crate) async fn login(login: &LoginArgs) -> Result<(), Exit> {
 }
 
 /// Returns the HTTP address, and the native ones among those that the user gave.
-async fn sort_ports(dialer: &Dialer, given: &[String]) -> Result<(String, Vec<String>), Exit> {
+async fn classify_addresses(
+    dialer: &Dialer,
+    given: &[String],
+) -> Result<(String, Vec<String>), Exit> {
     let (mut http, mut native) = (Vec::new(), Vec::new());
     for at in given {
-        match is_native(dialer, at).await {
+        match is_native_port(dialer, at).await {
             true => native.push(at.clone()),
             false => http.push(at.clone()),
         }
@@ -97,10 +105,10 @@ async fn sort_ports(dialer: &Dialer, given: &[String]) -> Result<(String, Vec<St
     http.extend(below.map(String::from));
     let (mut failures, mut code) = (Vec::new(), Code::NoService);
     for at in http {
-        match ask_at(dialer, &at, &HttpRequest::get("/healthz")).await {
+        match send_to_host(dialer, &at, &HttpRequest::get("/healthz")).await {
             Ok(_) => return Ok((at, native)),
             Err(error) => {
-                if is_foreign(&error) {
+                if is_other_cluster(&error) {
                     code = Code::NotPermitted;
                 }
                 failures.push(format!("{at}: {error}"));
@@ -118,7 +126,7 @@ async fn sort_ports(dialer: &Dialer, given: &[String]) -> Result<(String, Vec<St
 
 /// The native addresses to save: the `given` ones or the one beside the HTTP address `at`, which may be those of a
 /// load balancer, and the servers' own if this machine reaches any of them.
-async fn endpoints(
+async fn endpoints_to_save(
     dialer: &Dialer,
     at: &str,
     mut given: Vec<String>,
@@ -135,12 +143,15 @@ async fn endpoints(
     }
     let check = |at: &String| {
         let (dialer, at) = (dialer.clone(), at.clone());
-        spawn(async move { is_native(&dialer, &at).await })
+        spawn(async move { is_native_port(&dialer, &at).await })
     };
     let checks: Vec<_> = own.iter().map(check).collect();
-    let beside = http(at).ok().as_ref().and_then(Options::native_beside);
+    let beside = parse_http_address(at)
+        .ok()
+        .as_ref()
+        .and_then(Options::native_beside);
     if let Some(beside) = beside.map(String::from).filter(|_| given.is_empty())
-        && is_native(dialer, &beside).await
+        && is_native_port(dialer, &beside).await
     {
         given.push(beside);
     }
@@ -161,7 +172,7 @@ async fn endpoints(
 
 /// Removes the saved API key.
 pub(crate) fn logout() -> Result<(), Exit> {
-    let Some(folder) = folder() else {
+    let Some(folder) = config_folder() else {
         return Ok(());
     };
     for name in ["login", "curl"] {
@@ -174,12 +185,12 @@ pub(crate) fn logout() -> Result<(), Exit> {
 }
 
 /// Reads the API key from standard input, without echo on a terminal.
-fn ask_for_key() -> io::Result<String> {
+fn prompt_for_key() -> io::Result<String> {
     let input = io::stdin();
     let mut line = String::new();
     if !input.is_terminal() {
         input.read_line(&mut line)?;
-        return Ok(bare(&line).to_owned());
+        return Ok(trim_pasted(&line).to_owned());
     }
     eprintln!("API key (it is not shown): ");
     let before = tcgetattr(&input)?;
@@ -191,12 +202,12 @@ fn ask_for_key() -> io::Result<String> {
     let read = input.read_line(&mut line);
     tcsetattr(&input, OptionalActions::Flush, &before)?;
     read?;
-    Ok(bare(&line).to_owned())
+    Ok(trim_pasted(&line).to_owned())
 }
 
 /// Writes the files for later commands and for curl, readable by this account only. Returns the
 /// file for curl.
-fn save(
+fn save_login(
     folder: &Path,
     saved: &LoginFile,
     authority: Option<(String, &str)>,
@@ -209,19 +220,19 @@ fn save(
     );
     if let Some((authority, at)) = authority {
         let file = folder.join("ca.crt");
-        write_own(&file, authority.as_bytes())?;
+        write_private_file(&file, authority.as_bytes())?;
         curl += &format!(
             "cacert = \"{}\"\nconnect-to = \"tenure.internal:443:{at}\"\n",
             file.display()
         );
     }
-    write_own(&folder.join("curl"), curl.as_bytes())?;
-    write_own(&folder.join("login"), &serde_json::to_vec(saved)?)?;
+    write_private_file(&folder.join("curl"), curl.as_bytes())?;
+    write_private_file(&folder.join("login"), &serde_json::to_vec(saved)?)?;
     Ok(folder.join("curl"))
 }
 
 /// Writes a file that only its owner can read. The file gets its name when it is complete.
-fn write_own(path: &Path, bytes: &[u8]) -> io::Result<()> {
+fn write_private_file(path: &Path, bytes: &[u8]) -> io::Result<()> {
     let unfinished = path.with_extension(format!("{}.new", std::process::id()));
     let mut options = OpenOptions::new();
     let new = options.write(true).create(true).truncate(true).mode(0o600);

@@ -1,9 +1,9 @@
 //! Prints the lists of limits, work queues and items, page by page.
 
-use crate::args::{selector, sort_order};
-use crate::connect::client::answered;
+use crate::args::{selector_parser, sort_order_parser};
+use crate::connect::client::await_with_notice;
 use crate::output::exit::Exit;
-use crate::output::print::{OutputFormat, lines};
+use crate::output::print::{OutputFormat, print_lines};
 use crate::output::table::TablePrinter;
 use clap::Args;
 use serde_json::Value;
@@ -15,26 +15,26 @@ pub(crate) trait ListRow<const N: usize> {
 
     fn cells(&self) -> [String; N];
 
-    fn json(&self) -> Value;
+    fn to_json(&self) -> Value;
 
     /// The key after which the next page begins.
-    fn after(&self) -> Key;
+    fn page_key(&self) -> Key;
 }
 
 /// The options that select and sort the rows of a list.
 #[derive(Debug, Args)]
 pub(crate) struct ListArgs {
     /// Only rows with matching pairs, such as 'kind=web,name!=cart'.
-    #[arg(long, value_name = "CONDITION", value_parser = selector(), overrides_with = "selector")]
+    #[arg(long, value_name = "CONDITION", value_parser = selector_parser(), overrides_with = "selector")]
     selector: Option<Selector>,
     /// Sort by pairs, such as 'kind,-name'.
-    #[arg(long, value_name = "NAMES", value_parser = sort_order(), overrides_with = "sort")]
+    #[arg(long, value_name = "NAMES", value_parser = sort_order_parser(), overrides_with = "sort")]
     sort: Option<Order>,
 }
 
 impl ListArgs {
     /// Prints all pages that `read` returns.
-    pub(crate) async fn print<const N: usize, T: ListRow<N>>(
+    pub(crate) async fn print_pages<const N: usize, T: ListRow<N>>(
         &self,
         output: OutputFormat,
         read: impl AsyncFn(Paging) -> Result<Seen<RowPage<T>>, Error>,
@@ -46,13 +46,13 @@ impl ListArgs {
             ..Paging::default()
         };
         loop {
-            let page = answered(read(paging.clone())).await?.value;
+            let page = await_with_notice(read(paging.clone())).await?.value;
             match output {
-                OutputFormat::Table => table.page(page.rows.iter().map(T::cells))?,
-                OutputFormat::Json => lines(page.rows.iter().map(T::json))?,
+                OutputFormat::Table => table.print_page(page.rows.iter().map(T::cells))?,
+                OutputFormat::Json => print_lines(page.rows.iter().map(T::to_json))?,
             }
             match page.rows.last() {
-                Some(last) if page.more => paging.after = Some(last.after()),
+                Some(last) if page.more => paging.after = Some(last.page_key()),
                 Some(_) | None => return Ok(()),
             }
         }

@@ -34,7 +34,7 @@ const FOOTER: &str = "\
 `tenure --version` prints the version.
 --endpoints, --root, --zone and --patience may also stand before the command.";
 
-pub(crate) fn parser() -> Command {
+pub(crate) fn build_parser() -> Command {
     let parser = Cli::command();
     let mut template = "{about}\n\n{usage-heading} {usage}\n\n".to_owned();
     for (heading, names) in GROUPS {
@@ -63,13 +63,13 @@ fn with_synonyms(command: Command) -> Command {
 
 #[cfg(test)]
 mod tests {
-    use super::parser;
+    use super::build_parser;
 
     #[test]
     fn help_describes_each_command_once_in_one_line() {
-        parser().debug_assert();
-        let help = parser().render_help().to_string();
-        for command in parser().get_subcommands() {
+        build_parser().debug_assert();
+        let help = build_parser().render_help().to_string();
+        for command in build_parser().get_subcommands() {
             let row = format!("\n  {} ", command.get_name());
             assert_eq!(help.matches(&row).count(), 1, "{row}");
         }

@@ -1,9 +1,9 @@
 //! `push`: adds an item to a work queue.
 
-use crate::args::{ViewArgs, duration, pairs, short_name};
-use crate::connect::client::service;
+use crate::args::{ViewArgs, pairs_parser, parse_duration, parse_short_name};
+use crate::connect::client::connect_client;
 use crate::output::exit::{Code, Exit};
-use crate::output::print::{OutputFormat, line};
+use crate::output::print::{OutputFormat, print_line};
 use clap::{Args, ValueEnum};
 use serde_json::json;
 use std::ffi::{OsStr, OsString};
@@ -23,10 +23,10 @@ use tenure_core::base::values;
 Example:  tenure push deploys kind=web,name=cart --data @manifest.yaml")]
 pub(crate) struct PushArgs {
     /// Name of the work queue. It exists while it has items.
-    #[arg(value_name = "QUEUE", value_parser = short_name)]
+    #[arg(value_name = "QUEUE", value_parser = parse_short_name)]
     queue: String,
     /// Pairs that name the channel. Workers get one item of a channel at a time; all items without pairs share one channel.
-    #[arg(value_name = "PAIRS", value_parser = pairs())]
+    #[arg(value_name = "PAIRS", value_parser = pairs_parser())]
     channel: Option<Key>,
     /// Data of the item, at most 16 KiB: a text, the content of a file, or standard input.
     #[arg(long, short, value_name = "TEXT|@FILE|@-", allow_hyphen_values = true)]
@@ -35,13 +35,13 @@ pub(crate) struct PushArgs {
     #[arg(long)]
     replace: bool,
     /// Time until the item joins its channel.
-    #[arg(long, value_name = "TIME", default_value = "0s", value_parser = duration)]
+    #[arg(long, value_name = "TIME", default_value = "0s", value_parser = parse_duration)]
     delay: Duration,
     /// Priority from 0 to 9, for workers with --order priority.
     #[arg(long, value_name = "N", default_value_t = 0, value_parser = clap::value_parser!(u8).range(..=i64::from(PRIORITY_MAX)))]
     priority: u8,
     /// Attempts after which the item is kept as failed; `none` retries it without end.
-    #[arg(long, value_name = "N|none", default_value_t = ATTEMPTS_DEFAULT, value_parser = attempts)]
+    #[arg(long, value_name = "N|none", default_value_t = ATTEMPTS_DEFAULT, value_parser = parse_attempts)]
     attempts: u32,
     /// Position of the item in its channel after a failed attempt.
     #[arg(long, value_enum, ignore_case = true, default_value_t = RetryPosition::Front)]
@@ -57,8 +57,8 @@ enum RetryPosition {
 }
 
 /// Parses a number of attempts. In the result, 0 stands for `none`.
-fn attempts(text: &str) -> Result<u32, &'static str> {
-    match values::number(text) {
+fn parse_attempts(text: &str) -> Result<u32, &'static str> {
+    match values::parse_integer(text) {
         Some(attempts @ 1..) => Ok(attempts),
         None if values::is_unbounded(text) => Ok(0),
         _ => Err("expected a number from 1 on, or none to retry without end"),
@@ -66,11 +66,11 @@ fn attempts(text: &str) -> Result<u32, &'static str> {
 }
 
 pub(crate) async fn push(push: &PushArgs) -> Result<(), Exit> {
-    if push.data.is_none() && has_input() {
+    if push.data.is_none() && has_piped_input() {
         eprintln!("tenure: warning: the item has no data; --data @- reads standard input");
     }
-    let data = data_of(push.data.as_deref().unwrap_or_default())?;
-    let request = service(&push.view.service)?.push(&push.queue, data);
+    let data = read_data_arg(push.data.as_deref().unwrap_or_default())?;
+    let request = connect_client(&push.view.service)?.push(&push.queue, data);
     let request = request.delay(push.delay).priority(push.priority);
     let mut request = request.attempts(push.attempts);
     if let Some(pairs) = &push.channel {
@@ -86,33 +86,33 @@ pub(crate) async fn push(push: &PushArgs) -> Result<(), Exit> {
     let (item, replaced) = (pushed.item.to_string(), pushed.replaced);
     match push.view.output {
         OutputFormat::Json => {
-            line(json!({ "queue": push.queue, "item": item, "replaced": replaced }))
+            print_line(json!({ "queue": push.queue, "item": item, "replaced": replaced }))
         }
-        OutputFormat::Table if replaced => line(format!("Replaced the data of item {item}.")),
-        OutputFormat::Table => line(format!("Pushed item {item}.")),
+        OutputFormat::Table if replaced => print_line(format!("Replaced the data of item {item}.")),
+        OutputFormat::Table => print_line(format!("Pushed item {item}.")),
     }
 }
 
 /// Whether standard input is a pipe or a file. It reads nothing.
-fn has_input() -> bool {
+fn has_piped_input() -> bool {
     let input = io::stdin().as_fd().try_clone_to_owned();
     let about = input.and_then(|input| File::from(input).metadata());
     about.is_ok_and(|about| about.is_file() || about.file_type().is_fifo())
 }
 
 /// The bytes that the value of `--data` stands for.
-fn data_of(value: &OsStr) -> Result<Vec<u8>, Exit> {
+fn read_data_arg(value: &OsStr) -> Result<Vec<u8>, Exit> {
     let read = match value.as_bytes().strip_prefix(b"@") {
         None => return Ok(value.as_bytes().to_vec()),
-        Some(b"-") => beginning_of(io::stdin()),
-        Some(file) => File::open(OsStr::from_bytes(file)).and_then(beginning_of),
+        Some(b"-") => read_bounded(io::stdin()),
+        Some(file) => File::open(OsStr::from_bytes(file)).and_then(read_bounded),
     };
     let about = format!("--data {}", value.display());
-    read.map_err(Exit::about(Code::Usage, about))
+    read.map_err(Exit::with_subject(Code::Usage, about))
 }
 
 /// Reads one byte more than an item can have, so that endless input is refused as too long.
-fn beginning_of(input: impl Read) -> io::Result<Vec<u8>> {
+fn read_bounded(input: impl Read) -> io::Result<Vec<u8>> {
     let (mut data, most) = (Vec::new(), ITEM_BYTES_MAX as u64 + 1);
     input.take(most).read_to_end(&mut data)?;
     Ok(data)

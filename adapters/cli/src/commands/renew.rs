@@ -2,13 +2,15 @@
 //! ends the wait of a claim.
 
 use crate::args::{
-    ADVANCED, DryRunArgs, GrantProofArgs, ModeArgs, ServiceArgs, Ttl, ViewArgs, duration, name,
-    part, ttl,
+    ADVANCED, DryRunArgs, GrantProofArgs, ModeArgs, ServiceArgs, Ttl, ViewArgs, parse_duration,
+    parse_lock_name, parse_lock_with_mode, parse_ttl,
 };
-use crate::commands::acquire::{explained, lost_or, not_acquired, proved, with_holders};
-use crate::connect::client::service;
+use crate::commands::acquire::{
+    connect_with_proof, error_with_holders, lost_or_other_error, not_acquired_error, print_dry_run,
+};
+use crate::connect::client::connect_client;
 use crate::output::exit::Exit;
-use crate::output::print::{self, OutputFormat, line};
+use crate::output::print::{self, OutputFormat, print_line};
 use clap::Args;
 use std::time::Duration;
 use tenure_client::{Client, ClientRequest, Key, LockSet, Part, Proof, TicketId};
@@ -26,7 +28,7 @@ pub(crate) struct RenewArgs {
     #[command(flatten)]
     grant: GrantProofArgs,
     /// New ttl, counted from now. Default: the one that the lock was taken with.
-    #[arg(long, short = 't', value_name = "TIME", value_parser = ttl, conflicts_with = "ModeArgs")]
+    #[arg(long, short = 't', value_name = "TIME", value_parser = parse_ttl, conflicts_with = "ModeArgs")]
     ttl: Option<Ttl>,
     /// Number of the last renewal, or 0 if there was none. Required to make the lock expire earlier than it would.
     #[arg(long, value_name = "NUMBER", requires = "ttl", help_heading = ADVANCED)]
@@ -34,10 +36,10 @@ pub(crate) struct RenewArgs {
     #[command(flatten)]
     share: ModeArgs,
     /// Also change the mode of this lock of the same claim, such as shared:queue/in. May be repeated.
-    #[arg(long, value_name = "MODE:NAME", value_parser = part, requires = "ModeArgs", help_heading = ADVANCED)]
+    #[arg(long, value_name = "MODE:NAME", value_parser = parse_lock_with_mode, requires = "ModeArgs", help_heading = ADVANCED)]
     and: Vec<Part>,
     /// Maximum time to wait for other holders. Default: do not wait.
-    #[arg(long, short, value_name = "TIME", value_parser = duration, requires = "ModeArgs")]
+    #[arg(long, short, value_name = "TIME", value_parser = parse_duration, requires = "ModeArgs")]
     wait: Option<Duration>,
     #[command(flatten)]
     trial: DryRunArgs,
@@ -49,7 +51,7 @@ pub(crate) struct RenewArgs {
 #[derive(Debug, Args)]
 pub(crate) struct ResizeArgs {
     /// Name of a semaphore (`tenure acquire --permits 2/5`).
-    #[arg(value_name = "NAME", value_parser = name)]
+    #[arg(value_name = "NAME", value_parser = parse_lock_name)]
     name: Key,
     /// New number of permits. Holders keep theirs; new claims wait until they fit.
     #[arg(value_name = "CAPACITY", value_parser = clap::value_parser!(u32).range(1..=i64::from(PERMITS_MAX)))]
@@ -73,7 +75,7 @@ pub(crate) struct CancelArgs {
 }
 
 pub(crate) async fn renew(renew: &RenewArgs) -> Result<(), Exit> {
-    let (client, proof) = proved(&renew.grant, &renew.view.service)?;
+    let (client, proof) = connect_with_proof(&renew.grant, &renew.view.service)?;
     if let Some(mode) = renew.share.mode() {
         let key = renew.grant.name.clone();
         let parts = [&[Part { key, mode }], &*renew.and].concat();
@@ -89,8 +91,8 @@ pub(crate) async fn renew(renew: &RenewArgs) -> Result<(), Exit> {
         }
     };
     if renew.trial.explain {
-        let ttl_ms = ttl.map(print::millis);
-        return explained(
+        let ttl_ms = ttl.map(print::to_millis);
+        return print_dry_run(
             &client,
             ClientRequest::Renew { proof, ttl_ms },
             renew.view.output,
@@ -98,8 +100,8 @@ pub(crate) async fn renew(renew: &RenewArgs) -> Result<(), Exit> {
         .await;
     }
     let renewal = client.renew_following(proof, ttl, renew.follows).await;
-    let renewal = renewal.map_err(|error| lost_or(&error, with_holders))?;
-    print::renewed(&renew.grant.name, &renewal, renew.view.output)
+    let renewal = renewal.map_err(|error| lost_or_other_error(&error, error_with_holders))?;
+    print::print_renewal(&renew.grant.name, &renewal, renew.view.output)
 }
 
 /// Converts the lock. If the claim wants more than it has, it gets a new grant, whose token is
@@ -113,21 +115,21 @@ async fn convert(
     let wait = renew.wait.unwrap_or_default();
     let (fence, output) = (proof.fence, renew.view.output);
     if renew.trial.explain {
-        let ask = ClientRequest::Convert(proof.convert(parts, print::millis(wait)));
-        return explained(client, ask, output).await;
+        let ask = ClientRequest::Convert(proof.convert(parts, print::to_millis(wait)));
+        return print_dry_run(client, ask, output).await;
     }
     let converted = client.convert(proof, parts.clone(), wait).await;
-    match converted.map_err(|error| lost_or(&error, not_acquired))? {
-        Some((grant, proof)) => print::grant(&grant, &proof.text(), output),
-        None => print::converted(&parts, fence, output),
+    match converted.map_err(|error| lost_or_other_error(&error, not_acquired_error))? {
+        Some((grant, proof)) => print::print_grant(&grant, &proof.text(), output),
+        None => print::print_conversion(&parts, fence, output),
     }
 }
 
 pub(crate) async fn resize(resize: &ResizeArgs) -> Result<(), Exit> {
-    let client = service(&resize.service)?;
+    let client = connect_client(&resize.service)?;
     let (key, capacity) = (resize.name.clone(), resize.capacity);
     if resize.trial.explain {
-        return explained(
+        return print_dry_run(
             &client,
             ClientRequest::Resize { key, capacity },
             OutputFormat::Table,
@@ -135,14 +137,14 @@ pub(crate) async fn resize(resize: &ResizeArgs) -> Result<(), Exit> {
         .await;
     }
     client.resize(key, capacity).await?;
-    line(format!("Capacity: {capacity} permits."))
+    print_line(format!("Capacity: {capacity} permits."))
 }
 
 pub(crate) async fn cancel(cancel: &CancelArgs) -> Result<(), Exit> {
-    let client = service(&cancel.service)?;
+    let client = connect_client(&cancel.service)?;
     let ticket = TicketId::new(cancel.ticket);
     if cancel.trial.explain {
-        return explained(
+        return print_dry_run(
             &client,
             ClientRequest::Cancel { ticket },
             OutputFormat::Table,
@@ -150,5 +152,5 @@ pub(crate) async fn cancel(cancel: &CancelArgs) -> Result<(), Exit> {
         .await;
     }
     client.cancel(ticket).await?;
-    line("Cancelled.")
+    print_line("Cancelled.")
 }

@@ -5,7 +5,7 @@ use crate::commands::serve::dev_cluster::DevCluster;
 use crate::connect::saved_login::SavedLogin;
 use crate::output::exit::{Code, Exit};
 use crate::output::log;
-use crate::output::print::joined;
+use crate::output::print::join_with;
 use rustix::time::{ClockId, clock_gettime};
 use std::io::Write as _;
 use std::ops::ControlFlow;
@@ -20,7 +20,7 @@ use tenure_rt::sync::{Notify, watch};
 use tenure_rt::{clock, lock, select, spawn, standby};
 use tenure_server::console::{shell_quote, stderr_writer};
 use tenure_server::notify::{Notifier, Reporter};
-use tenure_server::settings::path_in;
+use tenure_server::settings::resolve_path;
 use tenure_server::{
     BootstrapError, ClusterSource, CounterReader, HostError, Join, JoinCredential, JoinError,
     Server, Settings, StartError, Status, TokenKey,
@@ -29,7 +29,7 @@ use tenure_server::{
 pub(crate) mod dev_cluster;
 
 pub(crate) fn run(serve: &ServeArgs) -> Result<(), Exit> {
-    log::begin(serve.log_format, if serve.dev { "warn" } else { "info" })?;
+    log::init(serve.log_format, if serve.dev { "warn" } else { "info" })?;
     // A process that was started as /proc/self/exe is named `exe`.
     if serve.attached && std::fs::write("/proc/self/comm", "tenure").is_err() {
         tracing::debug!("this process can't change its name");
@@ -44,32 +44,32 @@ fn run_logged(serve: &ServeArgs) -> Result<(), Exit> {
     if serve.dev && serve.member.is_none() && serve.servers > 1 {
         return dev_cluster::run(serve);
     }
-    let (mut settings, mut banner) = settings(serve)?;
+    let (mut settings, mut banner) = build_settings(serve)?;
     settings.look_every = serve.look_every.unwrap_or(settings.look_every);
-    let parent = serve.attached.then(ParentProcess::attend);
+    let parent = serve.attached.then(ParentProcess::spawn_reader);
     settings.webhook = webhook.or(settings.webhook);
     let notifier = Notifier::start()?;
     let added = notifier.add_webhook(&settings);
-    added.map_err(Exit::about(Code::Config, "notify"))?;
+    added.map_err(Exit::with_subject(Code::Config, "notify"))?;
     let mut patience = Duration::ZERO;
     loop {
         // Each start has its own runtime, which closes everything that the previous start had open.
         let observers = (parent.as_deref(), notifier.reporter());
-        let served = one(serve, &settings, banner.take(), observers, patience);
+        let served = run_server_once(serve, &settings, banner.take(), observers, patience);
         if standby::block_on(served)??.is_break() {
             return Ok(());
         }
-        settings = settings.again();
-        patience = AGAIN_PATIENCE;
+        settings = settings.for_restart();
+        patience = REOPEN_TIMEOUT;
     }
 }
 
 /// How long a server that is opened again waits for its own addresses.
-const AGAIN_PATIENCE: Duration = Duration::from_secs(5);
-const AGAIN_PAUSE: Duration = Duration::from_millis(20);
+const REOPEN_TIMEOUT: Duration = Duration::from_secs(5);
+const REOPEN_PAUSE: Duration = Duration::from_millis(20);
 
 /// The settings according to the arguments, and the text to print once the server runs.
-fn settings(serve: &ServeArgs) -> Result<(Settings, Option<String>), Exit> {
+fn build_settings(serve: &ServeArgs) -> Result<(Settings, Option<String>), Exit> {
     for (flag, path) in [
         ("--config", &serve.config),
         ("--data", &serve.data),
@@ -78,34 +78,35 @@ fn settings(serve: &ServeArgs) -> Result<(Settings, Option<String>), Exit> {
         ("--token-key", &serve.token_key),
     ] {
         let Some(path) = path else { continue };
-        path_in(Path::new(""), path).map_err(Exit::about(Code::Usage, flag))?;
+        resolve_path(Path::new(""), path).map_err(Exit::with_subject(Code::Usage, flag))?;
     }
     if let Some(listen) = &serve.listen {
         let data = serve.data.clone().unwrap_or_default();
-        let origin = origin(serve)?;
-        let token_key = token_key(serve, &data, &origin)?;
+        let origin = cluster_source(serve)?;
+        let token_key = choose_token_key(serve, &data, &origin)?;
         let at = (listen, serve.advertise.as_deref());
-        let mut settings = Settings::at(at, origin, data, token_key).map_err(Exit::config)?;
+        let mut settings =
+            Settings::from_address(at, origin, data, token_key).map_err(Exit::config)?;
         settings.names.clone_from(&serve.names);
         settings.require_keys = serve.require_keys;
         settings.member.location = serve.location.clone().unwrap_or_default();
         let founds = serve.bootstrap || serve.restore.is_some();
-        let founded = founds.then(|| founded(&settings));
+        let founded = founds.then(|| founded_message(&settings));
         return Ok((settings, founded));
     }
     if let Some(path) = &serve.config {
         let mut settings = Settings::load(path).map_err(Exit::config)?;
         if serve.bootstrap {
             let founds = settings.bootstrap();
-            founds.map_err(Exit::about(Code::Config, path.display()))?;
+            founds.map_err(Exit::with_subject(Code::Config, path.display()))?;
         }
         if let Some(backup) = &serve.restore {
             let restores = settings.restore(backup.clone());
-            restores.map_err(Exit::about(Code::Config, path.display()))?;
+            restores.map_err(Exit::with_subject(Code::Config, path.display()))?;
         }
-        if let ClusterSource::Join(join) = origin(serve)? {
+        if let ClusterSource::Join(join) = cluster_source(serve)? {
             let joins = settings.join(join);
-            joins.map_err(Exit::about(Code::Config, path.display()))?;
+            joins.map_err(Exit::with_subject(Code::Config, path.display()))?;
         }
         return Ok((settings, None));
     }
@@ -117,11 +118,11 @@ fn settings(serve: &ServeArgs) -> Result<(Settings, Option<String>), Exit> {
         let what = "add --dev for a development server, or --config FILE for a member of a cluster";
         return Err(Exit::usage(what));
     }
-    let dev = DevCluster::of(serve);
+    let dev = DevCluster::from_args(serve);
     let Some(member) = serve.member else {
         let mut settings = Settings::dev(&dev.data, serve.port);
         settings.tls = serve.tls;
-        let banner = banner("one development server", &settings);
+        let banner = format_banner("one development server", &settings);
         return Ok((settings, Some(banner)));
     };
     let servers = serve.servers;
@@ -131,18 +132,22 @@ fn settings(serve: &ServeArgs) -> Result<(Settings, Option<String>), Exit> {
     }
     let settings = dev.settings(member);
     let name = format!("development server {member} of {servers}");
-    let banner = banner(&name, &settings);
+    let banner = format_banner(&name, &settings);
     Ok((settings, (!serve.attached).then_some(banner)))
 }
 
 /// The token key from the arguments. Without one, the key that the server made when it founded its
 /// cluster.
-fn token_key(serve: &ServeArgs, data: &Path, origin: &ClusterSource) -> Result<TokenKey, Exit> {
+fn choose_token_key(
+    serve: &ServeArgs,
+    data: &Path,
+    origin: &ClusterSource,
+) -> Result<TokenKey, Exit> {
     match (&serve.token_key, origin) {
         (Some(file), _) => Ok(TokenKey::Shared(file.clone())),
         (None, ClusterSource::Join(join)) if join.needs_key(data, serve.require_keys) => {
             if data.join("superblock").exists() {
-                let own = TokenKey::own(data);
+                let own = TokenKey::in_data_dir(data);
                 let key = own.path().display();
                 return Err(Exit::config(format!(
                     "token key {key} does not exist: put it back, or copy it from another server. If it is \
@@ -152,11 +157,11 @@ fn token_key(serve: &ServeArgs, data: &Path, origin: &ClusterSource) -> Result<T
             let what = "--join needs --token-key FILE: copy this file from another member";
             Err(Exit::usage(what))
         }
-        (None, _) => Ok(TokenKey::own(data)),
+        (None, _) => Ok(TokenKey::in_data_dir(data)),
     }
 }
 
-fn origin(serve: &ServeArgs) -> Result<ClusterSource, Exit> {
+fn cluster_source(serve: &ServeArgs) -> Result<ClusterSource, Exit> {
     if serve.bootstrap {
         return Ok(ClusterSource::Bootstrap(None));
     }
@@ -170,7 +175,7 @@ fn origin(serve: &ServeArgs) -> Result<ClusterSource, Exit> {
     Ok(ClusterSource::Join(Join {
         addresses: serve.join.iter().map(Address::to_string).collect(),
         proof: match &serve.invite {
-            Some(said) => Some(invitation(said)?),
+            Some(said) => Some(read_invitation(said)?),
             None => file,
         },
     }))
@@ -178,7 +183,7 @@ fn origin(serve: &ServeArgs) -> Result<ClusterSource, Exit> {
 
 /// An invitation, or `@` and a file that contains one. With a file, the list of processes does not
 /// show the secret.
-fn invitation(said: &str) -> Result<JoinCredential, Exit> {
+fn read_invitation(said: &str) -> Result<JoinCredential, Exit> {
     if let Some(file) = said.strip_prefix('@') {
         return Ok(JoinCredential::TokenFile(file.into()));
     }
@@ -188,10 +193,10 @@ fn invitation(said: &str) -> Result<JoinCredential, Exit> {
 }
 
 /// The next step for an operator who has founded a cluster.
-fn founded(settings: &Settings) -> String {
+fn founded_message(settings: &Settings) -> String {
     let (version, data) = (
         env!("CARGO_PKG_VERSION"),
-        shell_quote::word(settings.data.display()),
+        shell_quote::quote(settings.data.display()),
     );
     format!(
         "Tenure {version}: new cluster, TLS on. Next: tenure member invite --count 2 --root {data}\n"
@@ -199,7 +204,7 @@ fn founded(settings: &Settings) -> String {
 }
 
 /// The warning for an operator who has founded a cluster on loopback.
-fn founded_without_tls() -> String {
+fn no_tls_warning() -> String {
     format!(
         "Tenure {}: new cluster on loopback, no TLS: every local program has full access. For TLS and API keys, \
          start with --require-keys, or with another address than loopback\n",
@@ -210,36 +215,36 @@ fn founded_without_tls() -> String {
 /// Runs one server until an operator or a signal stops it, or until its role changes. In the second
 /// case it continues: it is opened again at once. `patience` is how long its addresses may still be
 /// in use.
-async fn one(
+async fn run_server_once(
     serve: &ServeArgs,
     settings: &Settings,
     banner: Option<String>,
     (parent, reporter): (Option<&ParentProcess>, &Reporter),
     patience: Duration,
 ) -> Result<ControlFlow<()>, Exit> {
-    log::name(settings.member.node);
+    log::set_server_id(settings.member.node);
     let mut stop = StopSignals::listen()?;
     let mut asked = std::pin::pin!(async {
         select! { biased;
-            () = stop.asked() => {}
-            () = ParentProcess::is_gone(parent) => {}
+            () = stop.recv() => {}
+            () = ParentProcess::wait_until_gone(parent) => {}
         }
-        reporter.stops();
+        reporter.on_stopping();
     });
     let server = select! { biased;
-        started = start(settings, reporter, patience) => started.map_err(|error| not_started(serve, error))?,
+        started = start_server(settings, reporter, patience) => started.map_err(|error| start_error_to_exit(serve, error))?,
         () = &mut asked => return Ok(ControlFlow::Break(())),
     };
-    log::name(server.id()); // a server that has just joined knows its number now
+    log::set_server_id(server.id()); // a server that has just joined knows its number now
     match banner {
-        Some(banner) if serve.dev || server.has_tls() => print(&banner),
-        Some(_) => print(&founded_without_tls()),
+        Some(banner) if serve.dev || server.has_tls() => print_unbuffered(&banner),
+        Some(_) => print_unbuffered(&no_tls_warning()),
         None => {}
     }
     let sender = server.sender();
     if let Some(parent) = parent {
-        drop(spawn(report(server.status())));
-        *lock(&parent.counting) = Some(server.counting());
+        drop(spawn(report_leader(server.status())));
+        *lock(&parent.counting) = Some(server.disk_counters());
     }
     let mut run = std::pin::pin!(server.run());
     let (ended, was_asked) = select! { biased;
@@ -254,14 +259,14 @@ async fn one(
         Err(HostError::Halt(HaltReason::Role { .. })) if was_asked => Ok(ControlFlow::Break(())),
         Err(HostError::Halt(HaltReason::Role { epoch })) => {
             tracing::info!(%epoch, "the role of this server has changed: it restarts itself");
-            reporter.starts();
+            reporter.on_starting();
             Ok(ControlFlow::Continue(()))
         }
-        Err(error) => Err(stopped(error)),
+        Err(error) => Err(host_error_to_exit(error)),
     }
 }
 
-async fn start(
+async fn start_server(
     settings: &Settings,
     reporter: &Reporter,
     patience: Duration,
@@ -270,7 +275,7 @@ async fn start(
     loop {
         match Server::start_reporting(settings, reporter).await {
             Err(StartError::Listen { .. }) if clock::now() < until => {
-                clock::sleep(AGAIN_PAUSE).await;
+                clock::sleep(REOPEN_PAUSE).await;
             }
             started => return started,
         }
@@ -287,7 +292,7 @@ struct ParentProcess {
 
 impl ParentProcess {
     /// Starts to read from the parent process.
-    fn attend() -> Arc<Self> {
+    fn spawn_reader() -> Arc<Self> {
         let parent = Arc::<Self>::default();
         let shared = Arc::clone(&parent);
         std::thread::spawn(move || {
@@ -295,7 +300,7 @@ impl ParentProcess {
             for line in std::io::stdin().lines().map_while(Result::ok) {
                 let counting = lock(&shared.counting).clone();
                 if let Some(counting) = counting.filter(|_| line == "counters") {
-                    print(&counters(&counting));
+                    print_unbuffered(&format_counters(&counting));
                 }
             }
             shared.gone.notify_one();
@@ -304,7 +309,7 @@ impl ParentProcess {
     }
 
     /// Waits until the parent process has ended. Without a parent this waits forever.
-    async fn is_gone(parent: Option<&Self>) {
+    async fn wait_until_gone(parent: Option<&Self>) {
         match parent {
             Some(parent) => parent.gone.notified().await,
             None => std::future::pending().await,
@@ -312,7 +317,7 @@ impl ParentProcess {
     }
 }
 
-fn stopped(error: HostError) -> Exit {
+fn host_error_to_exit(error: HostError) -> Exit {
     let code = match &error {
         HostError::Removed(_) | HostError::Halt(HaltReason::Removed { .. }) => Code::NotPermitted,
         HostError::Superseded(_) => Code::Config,
@@ -322,10 +327,10 @@ fn stopped(error: HostError) -> Exit {
 }
 
 /// What to do when development servers use the same ports or directories.
-pub(crate) const IN_THE_WAY: &str =
+pub(crate) const CONFLICT_ADVICE: &str =
     "stop the other server, or give this one its own --port and --data";
 
-fn not_started(serve: &ServeArgs, error: StartError) -> Exit {
+fn start_error_to_exit(serve: &ServeArgs, error: StartError) -> Exit {
     let code = match &error {
         StartError::Listen { .. }
         | StartError::DataInUse { .. }
@@ -356,20 +361,22 @@ fn not_started(serve: &ServeArgs, error: StartError) -> Exit {
         ) => Code::Config,
         StartError::Join(JoinError::Refused { .. }) => Code::NotPermitted,
         StartError::Join(JoinError::NoAnswer { .. }) => Code::NoService,
-        StartError::Bootstrap(BootstrapError::Refused { refusal, .. }) => refused(*refusal),
+        StartError::Bootstrap(BootstrapError::Refused { refusal, .. }) => {
+            refusal_exit_code(*refusal)
+        }
         StartError::Bootstrap(BootstrapError::Memory(_)) => Code::System,
         StartError::Disk(_) => Code::Stopped,
     };
     match error {
         StartError::Listen { .. } | StartError::DataInUse(_) if serve.dev => {
-            Exit::new(code, format!("{error}; {IN_THE_WAY}"))
+            Exit::new(code, format!("{error}; {CONFLICT_ADVICE}"))
         }
         _ => Exit::new(code, error),
     }
 }
 
 /// The exit code if an existing cluster refuses a server that was to found it.
-const fn refused(refusal: HelloRefusal) -> Code {
+const fn refusal_exit_code(refusal: HelloRefusal) -> Code {
     match refusal {
         HelloRefusal::Removed { .. } | HelloRefusal::NotApproved { .. } => Code::NotPermitted,
         HelloRefusal::Incarnation { .. }
@@ -384,7 +391,7 @@ const fn refused(refusal: HelloRefusal) -> Code {
 }
 
 /// Prints which server leads, for the parent process.
-async fn report(mut status: watch::Receiver<Status>) {
+async fn report_leader(mut status: watch::Receiver<Status>) {
     loop {
         let now = *status.borrow_and_update();
         let line = match (now.leading, now.leader) {
@@ -392,7 +399,7 @@ async fn report(mut status: watch::Receiver<Status>) {
             (None, Some(leader)) => format!("follows {leader}"),
             (None, None) => "looks".to_owned(),
         };
-        print(&format!("{line}\n"));
+        print_unbuffered(&format!("{line}\n"));
         if status.changed().await.is_err() {
             return;
         }
@@ -400,7 +407,7 @@ async fn report(mut status: watch::Receiver<Status>) {
 }
 
 /// The disk counters and the CPU time as a line for the parent process.
-fn counters(counting: &CounterReader) -> String {
+fn format_counters(counting: &CounterReader) -> String {
     let counters = counting.read();
     let (syncs, bytes) = (counters.syncs, counters.bytes);
     let micros = counters.sync_time.as_micros();
@@ -409,51 +416,51 @@ fn counters(counting: &CounterReader) -> String {
     format!("counters syncs {syncs} bytes {bytes} sync_us {micros} cpu_ns {cpu}\n")
 }
 
-fn banner(name: &str, settings: &Settings) -> String {
+fn format_banner(name: &str, settings: &Settings) -> String {
     let (version, data) = (env!("CARGO_PKG_VERSION"), settings.data.display());
     let (native, http) = (&settings.member.client, &settings.member.http);
     if settings.tls {
         return format!(
             "Tenure {version}, {name}. Loopback only, with TLS. Data: {data}\n  \
              https  {http}     native {native}\n{}{}",
-            with_root(&settings.data),
-            endpoints(&[native])
+            root_example_line(&settings.data),
+            endpoints_line(&[native])
         );
     }
     format!(
         "Tenure {version}, {name}. Loopback only, no TLS. Data: {data}\n  \
          http   {http}     native {native}     dashboard http://{http}/ui\n{}{}",
-        curl(http),
-        endpoints(&[native])
+        curl_example_line(http),
+        endpoints_line(&[native])
     )
 }
 
 /// The line with a command that takes a lock over TLS.
-pub(crate) fn with_root(data: &Path) -> String {
-    let data = shell_quote::word(data.display());
+pub(crate) fn root_example_line(data: &Path) -> String {
+    let data = shell_quote::quote(data.display());
     format!("Take a lock:  tenure acquire deploy/prod --root {data}\n")
 }
 
 /// The line that tells the other commands where the servers are. Empty if they find them by
 /// default.
-pub(crate) fn endpoints(native: &[&String]) -> String {
+pub(crate) fn endpoints_line(native: &[&String]) -> String {
     let is_usual = |at: &&String| DEFAULT_ENDPOINTS.split(',').any(|usual| usual == *at);
     // With a saved login, commands without `--endpoints` go to its cluster.
-    if native.iter().any(is_usual) && !matches!(SavedLogin::saved(), Ok(Some(_))) {
+    if native.iter().any(is_usual) && !matches!(SavedLogin::load(), Ok(Some(_))) {
         return String::new();
     }
-    let all = joined(native, ",");
+    let all = join_with(native, ",");
     format!("For other commands:  export TENURE_ENDPOINTS={all}\n")
 }
 
 /// The line with a curl command that takes a lock.
-pub(crate) fn curl(http: &str) -> String {
+pub(crate) fn curl_example_line(http: &str) -> String {
     let address = format!("http://{http}/v1/locks/deploy/prod?holder=alice&ttl=60s");
     format!("Take a lock:  curl -X POST '{address}'\n")
 }
 
 /// Prints without buffering. The server keeps running if the reader is gone.
-pub(crate) fn print(text: &str) {
+pub(crate) fn print_unbuffered(text: &str) {
     let mut out = std::io::stdout().lock();
     let written = out.write_all(text.as_bytes()).and_then(|()| out.flush());
     if written.is_err() {

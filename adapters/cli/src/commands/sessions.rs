@@ -1,10 +1,13 @@
 //! `sessions`: the connected clients and their locks. `queue`: the waiting clients.
 
-use crate::args::{ViewArgs, prefix, selector};
-use crate::connect::client::{SILENCE, service};
-use crate::connect::http::{self, escaped};
+use crate::args::{ViewArgs, parse_prefix, selector_parser};
+use crate::connect::client::{NOTICE_DELAY, connect_client};
+use crate::connect::http::{self, percent_encode};
 use crate::output::exit::Exit;
-use crate::output::print::{OutputFormat, age, joined, lines, list, lock_word, word};
+use crate::output::print::{
+    OutputFormat, array_or_empty, format_json_lock_name, format_optional_duration, join_with,
+    print_lines, safe_json_text,
+};
 use crate::output::table::TablePrinter;
 use clap::Args;
 use serde_json::Value;
@@ -21,7 +24,7 @@ const CUT: &str = "…";
 #[derive(Debug, Args)]
 pub(crate) struct QueueArgs {
     /// Only locks whose name begins with PREFIX. For the items of a work queue, see `tenure items`.
-    #[arg(value_name = "PREFIX", default_value = "", hide_default_value = true, value_parser = prefix)]
+    #[arg(value_name = "PREFIX", default_value = "", hide_default_value = true, value_parser = parse_prefix)]
     prefix: String,
     #[command(flatten)]
     view: ViewArgs,
@@ -34,56 +37,77 @@ pub(crate) struct SessionsArgs {
     #[arg(value_name = "PREFIX", default_value = "", hide_default_value = true)]
     pub(crate) prefix: String,
     /// Only clients whose name has matching pairs, such as 'app="web" and pid>7u32'.
-    #[arg(long, value_name = "CONDITION", value_parser = selector(), overrides_with = "selector")]
+    #[arg(long, value_name = "CONDITION", value_parser = selector_parser(), overrides_with = "selector")]
     selector: Option<Selector>,
     #[command(flatten)]
     pub(crate) view: ViewArgs,
 }
 
-pub(crate) async fn sessions(sessions: &SessionsArgs) -> Result<(), Exit> {
+pub(crate) async fn list_sessions(sessions: &SessionsArgs) -> Result<(), Exit> {
     let head = ["SESSION", "LEFT", "CLIENT", "LOCKS"];
     let row = |one: &Value| {
-        let (id, left) = (word(&one["session"]), age(one["remaining_ms"].as_u64()));
-        [id, left, word(&one["identifier"]), locks(one)]
+        let (id, left) = (
+            safe_json_text(&one["session"]),
+            format_optional_duration(one["remaining_ms"].as_u64()),
+        );
+        [
+            id,
+            left,
+            safe_json_text(&one["identifier"]),
+            format_session_locks(one),
+        ]
     };
-    let mut filter = format!("prefix={}", escaped(&sessions.prefix));
+    let mut filter = format!("prefix={}", percent_encode(&sessions.prefix));
     if let Some(selector) = &sessions.selector {
-        filter += &format!("&selector={}", escaped(&selector.to_string()));
+        filter += &format!("&selector={}", percent_encode(&selector.to_string()));
     }
-    print_all("sessions", &filter, &sessions.view, head, row).await
+    print_all_pages("sessions", &filter, &sessions.view, head, row).await
 }
 
 /// Lists the claims, the oldest first.
-pub(crate) async fn queue(queue: &QueueArgs) -> Result<(), Exit> {
+pub(crate) async fn list_waiting_claims(queue: &QueueArgs) -> Result<(), Exit> {
     let head = ["TICKET", "WAITS", "CLIENT", "LOCKS", "BLOCKED BY"];
     let row = |one: &Value| {
-        let (id, waits) = (word(&one["ticket"]), age(one["waiting_ms"].as_u64()));
-        let by = list(&one["blocked_by"]);
-        let names: BTreeSet<String> = by.iter().map(|by| word(&by["holder"])).collect();
+        let (id, waits) = (
+            safe_json_text(&one["ticket"]),
+            format_optional_duration(one["waiting_ms"].as_u64()),
+        );
+        let by = array_or_empty(&one["blocked_by"]);
+        let names: BTreeSet<String> = by.iter().map(|by| safe_json_text(&by["holder"])).collect();
         let more = (by.len() >= BLOCKERS_SHOWN_MAX).then(|| CUT.to_owned());
-        let by = joined(names.into_iter().chain(more), ", ");
-        let by = joined(
-            awaited(one)
+        let by = join_with(names.into_iter().chain(more), ", ");
+        let by = join_with(
+            format_wait_target(one)
                 .into_iter()
                 .chain(Some(by).filter(|by| !by.is_empty())),
             ": ",
         );
-        [id, waits, word(&one["holder"]), locks(one), by]
+        [
+            id,
+            waits,
+            safe_json_text(&one["holder"]),
+            format_session_locks(one),
+            by,
+        ]
     };
     // Even an empty prefix selects only paths, and no locks on pairs.
     let filter = match queue.prefix.as_str() {
         "" => String::new(),
-        prefix => format!("prefix={}", escaped(prefix)),
+        prefix => format!("prefix={}", percent_encode(prefix)),
     };
-    print_all("tickets", &filter, &queue.view, head, row).await?;
-    point_to_items(queue).await
+    print_all_pages("tickets", &filter, &queue.view, head, row).await?;
+    print_items_hint(queue).await
 }
 
 /// What a claim waits for, if that is not a lock.
-fn awaited(ticket: &Value) -> Option<String> {
+fn format_wait_target(ticket: &Value) -> Option<String> {
     let limit = &ticket["limit"];
     if limit.is_object() {
-        let (name, used, max) = (word(&limit["name"]), &limit["used"], &limit["max"]);
+        let (name, used, max) = (
+            safe_json_text(&limit["name"]),
+            &limit["used"],
+            &limit["max"],
+        );
         return Some(format!("limit {name} ({used} of {max} in use)"));
     }
     let key = Key::from_text(ticket["locks"][0].as_str()?).ok()?;
@@ -91,7 +115,7 @@ fn awaited(ticket: &Value) -> Option<String> {
 }
 
 /// Tells a user who named a work queue where its items are.
-async fn point_to_items(queue: &QueueArgs) -> Result<(), Exit> {
+async fn print_items_hint(queue: &QueueArgs) -> Result<(), Exit> {
     let name = &queue.prefix;
     if check_name(name).is_err() {
         return Ok(());
@@ -100,8 +124,8 @@ async fn point_to_items(queue: &QueueArgs) -> Result<(), Exit> {
         limit: 1,
         ..Paging::default()
     };
-    let client = service(&queue.view.service)?;
-    let seen = clock::timeout(SILENCE, client.list_items(name, None, first)).await;
+    let client = connect_client(&queue.view.service)?;
+    let seen = clock::timeout(NOTICE_DELAY, client.list_items(name, None, first)).await;
     if matches!(seen, Some(Ok(seen)) if !seen.value.rows.is_empty()) {
         eprintln!("tenure: {name} is a work queue. To list its items, run: tenure items {name}");
     }
@@ -109,7 +133,7 @@ async fn point_to_items(queue: &QueueArgs) -> Result<(), Exit> {
 }
 
 /// Prints all pages of a zone's `sessions` or `tickets` that the parameters in `filter` select.
-async fn print_all<const N: usize>(
+async fn print_all_pages<const N: usize>(
     what: &str,
     filter: &str,
     view: &ViewArgs,
@@ -117,13 +141,15 @@ async fn print_all<const N: usize>(
     row: impl Fn(&Value) -> [String; N],
 ) -> Result<(), Exit> {
     let query = format!("{what}?limit={PAGE_MAX}&{filter}");
-    let first = http::in_zone(&view.service, query.trim_end_matches('&'));
+    let first = http::zone_path(&view.service, query.trim_end_matches('&'));
     let (mut path, mut table) = (first.clone(), TablePrinter::new(head));
     loop {
         let page = http::get(&view.service, &path).await?;
         match view.output {
-            OutputFormat::Table => table.page(list(&page[what]).iter().map(&row))?,
-            OutputFormat::Json => lines(list(&page[what]))?,
+            OutputFormat::Table => {
+                table.print_page(array_or_empty(&page[what]).iter().map(&row))?
+            }
+            OutputFormat::Json => print_lines(array_or_empty(&page[what]))?,
         }
         let Some(cursor) = page["cursor"].as_str() else {
             return Ok(());
@@ -132,8 +158,8 @@ async fn print_all<const N: usize>(
     }
 }
 
-fn locks(one: &Value) -> String {
-    let locks = list(&one["locks"]);
+fn format_session_locks(one: &Value) -> String {
+    let locks = array_or_empty(&one["locks"]);
     let more = (locks.len() >= SESSION_SHOWN_MAX).then(|| CUT.to_owned());
-    joined(locks.iter().map(lock_word).chain(more), " ")
+    join_with(locks.iter().map(format_json_lock_name).chain(more), " ")
 }

@@ -1,12 +1,12 @@
 //! Commands for a storage system. `verify` checks whether a grant is still valid, and `gate` that no
 //! higher fencing token was used.
 
-use crate::args::{ServiceArgs, ViewArgs, name, number, token};
-use crate::connect::client::service;
-use crate::connect::http::{self, escaped};
+use crate::args::{ServiceArgs, ViewArgs, parse_lock_name, parse_number, parse_token};
+use crate::connect::client::connect_client;
+use crate::connect::http::{self, percent_encode};
 use crate::output::exit::Exit;
-use crate::output::json::text;
-use crate::output::print::{OutputFormat, line, word};
+use crate::output::json::str_or_empty;
+use crate::output::print::{OutputFormat, print_line, safe_json_text};
 use clap::Args;
 use serde_json::Value;
 use tenure_client::{Fence, Key};
@@ -17,13 +17,13 @@ use tenure_core::base::token::TokenText;
 #[group(id = "grant", args = ["token", "fence"], required = true, multiple = true)]
 pub(crate) struct VerifyArgs {
     /// Name of the lock.
-    #[arg(value_name = "NAME", value_parser = name)]
+    #[arg(value_name = "NAME", value_parser = parse_lock_name)]
     name: Key,
     /// Token that the holder sent.
-    #[arg(long, env = crate::args::unless_empty("TENURE_TOKEN"), hide_env_values = true, value_parser = token)]
+    #[arg(long, env = crate::args::env_unless_empty("TENURE_TOKEN"), hide_env_values = true, value_parser = parse_token)]
     token: Option<TokenText>,
     /// Fencing token that the holder sent. With it, --token is not checked.
-    #[arg(long, value_name = "N", value_parser = number)]
+    #[arg(long, value_name = "N", value_parser = parse_number)]
     fence: Option<u64>,
     /// Print a signed receipt, for a system that cannot reach the servers.
     #[arg(long, requires = "token", conflicts_with = "fence")]
@@ -37,10 +37,10 @@ pub(crate) struct VerifyArgs {
 #[group(id = "how", args = ["fence", "remove"], required = true)]
 pub(crate) struct GateArgs {
     /// Name of the lock; it need not be held.
-    #[arg(value_name = "NAME", value_parser = name)]
+    #[arg(value_name = "NAME", value_parser = parse_lock_name)]
     name: Key,
     /// Fencing token of the client that wants to write. If a higher one has passed the gate, the exit status is 1: refuse the write.
-    #[arg(long, value_name = "N", value_parser = number)]
+    #[arg(long, value_name = "N", value_parser = parse_number)]
     fence: Option<u64>,
     /// Remove the gate, so that lower fencing tokens pass again.
     #[arg(long)]
@@ -55,15 +55,17 @@ pub(crate) async fn verify(verify: &VerifyArgs) -> Result<(), Exit> {
         (None, Some(token)) => ("token", token.to_string()),
         (fence, _) => ("fence", fence.unwrap_or_default().to_string()),
     };
-    let path = format!("locks/{}:verify", escaped(&verify.name.to_string()));
-    let path = http::in_zone(&verify.view.service, &path);
+    let path = format!("locks/{}:verify", percent_encode(&verify.name.to_string()));
+    let path = http::zone_path(&verify.view.service, &path);
     let mut form = vec![(grant.0, grant.1.as_str())];
     form.extend(verify.receipt.then_some(("receipt", "true")));
     let verdict = http::post(&verify.view.service, &path, &form).await?;
     match (verdict["held"] == true, verify.view.output) {
-        (_, OutputFormat::Json) => line(&verdict)?,
-        (true, OutputFormat::Table) if verify.receipt => line(text(&verdict["receipt"]))?,
-        (true, OutputFormat::Table) => line(held(&verdict))?,
+        (_, OutputFormat::Json) => print_line(&verdict)?,
+        (true, OutputFormat::Table) if verify.receipt => {
+            print_line(str_or_empty(&verdict["receipt"]))?
+        }
+        (true, OutputFormat::Table) => print_line(format_held_grant(&verdict))?,
         (false, OutputFormat::Table) => {}
     }
     if verdict["held"] == true {
@@ -78,18 +80,19 @@ pub(crate) async fn verify(verify: &VerifyArgs) -> Result<(), Exit> {
     Err(Exit::refused(why))
 }
 
-pub(crate) async fn gate(gate: &GateArgs) -> Result<(), Exit> {
-    let client = service(&gate.service)?;
+pub(crate) async fn run_gate(gate: &GateArgs) -> Result<(), Exit> {
+    let client = connect_client(&gate.service)?;
     let key = gate.name.clone();
     let Some(fence) = gate.fence else {
         client.remove_gate(key).await?;
-        return line("Gate removed.");
+        return print_line("Gate removed.");
     };
     client.pass(key, Fence::new(fence)).await?;
-    line("Passed.")
+    print_line("Passed.")
 }
 
-fn held(verdict: &Value) -> String {
-    let [lock, mode, holder] = ["lock", "mode", "holder"].map(|name| word(&verdict[name]));
+fn format_held_grant(verdict: &Value) -> String {
+    let [lock, mode, holder] =
+        ["lock", "mode", "holder"].map(|name| safe_json_text(&verdict[name]));
     format!("{lock}   {mode}   {holder}   fence {}", verdict["fence"])
 }

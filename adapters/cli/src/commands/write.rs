@@ -1,10 +1,10 @@
 //! `write`: writes on a lock. `observe`: follows the leader of an election.
 
-use crate::args::{DryRunArgs, ServiceArgs, ViewArgs, name, number, tags};
-use crate::commands::acquire::{explained, outlast};
-use crate::connect::client::service;
+use crate::args::{DryRunArgs, ServiceArgs, ViewArgs, parse_lock_name, parse_number, tags_parser};
+use crate::commands::acquire::{print_dry_run, tolerate_outage};
+use crate::connect::client::connect_client;
 use crate::output::exit::Exit;
-use crate::output::print::{OutputFormat, exact, hex, line, text};
+use crate::output::print::{OutputFormat, json_text, print_line, safe_text, to_hex};
 use clap::Args;
 use serde_json::json;
 use tenure_client::{ClientRequest, Key, Leader, Tags, Version};
@@ -14,19 +14,19 @@ use tenure_client::{ClientRequest, Key, Leader, Tags, Version};
 #[group(id = "what", args = ["value", "labels", "taints"], required = true, multiple = true)]
 pub(crate) struct WriteArgs {
     /// Name of the lock; it need not be held.
-    #[arg(value_name = "NAME", value_parser = name)]
+    #[arg(value_name = "NAME", value_parser = parse_lock_name)]
     name: Key,
     /// Text for other clients; '' removes it.
     #[arg(long, value_name = "TEXT")]
     value: Option<String>,
     /// Labels for searches (`tenure ls --labels`), such as kind=gpu; '' removes them.
-    #[arg(long, value_name = "PAIRS", value_parser = tags(), overrides_with = "labels")]
+    #[arg(long, value_name = "PAIRS", value_parser = tags_parser(), overrides_with = "labels")]
     labels: Option<Tags>,
     /// Taints that a claim must tolerate, such as broken=disk; '' removes them.
-    #[arg(long, value_name = "PAIRS", value_parser = tags(), overrides_with = "taints")]
+    #[arg(long, value_name = "PAIRS", value_parser = tags_parser(), overrides_with = "taints")]
     taints: Option<Tags>,
     /// Write only if the lock's data has this version, from `tenure show -o json`. 0 means that it has no data.
-    #[arg(long, value_name = "N", value_parser = number)]
+    #[arg(long, value_name = "N", value_parser = parse_number)]
     if_version: Option<u64>,
     #[command(flatten)]
     trial: DryRunArgs,
@@ -38,14 +38,14 @@ pub(crate) struct WriteArgs {
 #[derive(Debug, Args)]
 pub(crate) struct ObserveArgs {
     /// Name of the lock that the leader holds.
-    #[arg(value_name = "NAME", value_parser = name)]
+    #[arg(value_name = "NAME", value_parser = parse_lock_name)]
     name: Key,
     #[command(flatten)]
     view: ViewArgs,
 }
 
-pub(crate) async fn write(write: &WriteArgs) -> Result<(), Exit> {
-    let client = service(&write.service)?;
+pub(crate) async fn write_metadata(write: &WriteArgs) -> Result<(), Exit> {
+    let client = connect_client(&write.service)?;
     let wanted = tenure_client::Write {
         expect: write.if_version.map(Version::new),
         value: write.value.clone().map(Into::into),
@@ -55,7 +55,7 @@ pub(crate) async fn write(write: &WriteArgs) -> Result<(), Exit> {
     };
     if write.trial.explain {
         let (write, proof) = (Box::new(wanted), None);
-        return explained(
+        return print_dry_run(
             &client,
             ClientRequest::Write { write, proof },
             OutputFormat::Table,
@@ -63,19 +63,19 @@ pub(crate) async fn write(write: &WriteArgs) -> Result<(), Exit> {
         .await;
     }
     match client.write(wanted).await?.get() {
-        0 => line("Removed: nothing is written on the lock."),
-        version => line(format!("Written: version {version}.")),
+        0 => print_line("Removed: nothing is written on the lock."),
+        version => print_line(format!("Written: version {version}.")),
     }
 }
 
-pub(crate) async fn observe(observe: &ObserveArgs) -> Result<(), Exit> {
-    let client = service(&observe.view.service)?;
+pub(crate) async fn observe_leader(observe: &ObserveArgs) -> Result<(), Exit> {
+    let client = connect_client(&observe.view.service)?;
     let election = client.election_key(observe.name.clone());
     let mut observing = election.observe().await?;
     loop {
         match observing.next().await {
-            Ok(leader) => line(told(leader.as_ref(), observe.view.output))?,
-            Err(error) => outlast(&error)?,
+            Ok(leader) => print_line(told(leader.as_ref(), observe.view.output))?,
+            Err(error) => tolerate_outage(&error)?,
         }
     }
 }
@@ -87,13 +87,16 @@ fn told(leader: Option<&Leader>, output: OutputFormat) -> String {
         (None, OutputFormat::Table) => "no leader".to_owned(),
         (Some(leader), OutputFormat::Json) => json!({
             "fence": leader.fence.get(),
-            "holder": exact(&leader.holder),
+            "holder": json_text(&leader.holder),
             "value": said.and_then(|said| str::from_utf8(said).ok()),
-            "value_hex": said.filter(|said| str::from_utf8(said).is_err()).map(hex),
+            "value_hex": said.filter(|said| str::from_utf8(said).is_err()).map(to_hex),
         })
         .to_string(),
         (Some(leader), OutputFormat::Table) => {
-            let (holder, said) = (text(&leader.holder), said.map(text).unwrap_or_default());
+            let (holder, said) = (
+                safe_text(&leader.holder),
+                said.map(safe_text).unwrap_or_default(),
+            );
             let row = format!("{holder}   fence {}   {said}", leader.fence);
             row.trim_end().to_owned()
         }

@@ -1,6 +1,6 @@
 //! Makes the native client of a command from its options.
 
-use crate::args::{ServiceArgs, root};
+use crate::args::{ServiceArgs, resolve_root};
 use crate::connect::credentials;
 use crate::output::exit::Exit;
 use std::io::IsTerminal as _;
@@ -10,18 +10,18 @@ use tenure_core::base::token::PrivateKey;
 use tenure_rt::clock;
 
 /// How long to wait silently before a notice is printed.
-pub(crate) const SILENCE: Duration = Duration::from_secs(1);
+pub(crate) const NOTICE_DELAY: Duration = Duration::from_secs(1);
 
 /// How long servers may refuse connections, if the user gave no patience: they may be starting.
-const REFUSALS: Duration = Duration::from_secs(1);
+const REFUSED_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The variable with the W3C trace context of a process, as in the HTTP header of this name.
 pub(crate) const TRACEPARENT: &str = "TRACEPARENT";
 
 impl ServiceArgs {
     /// Chooses the identity of this process, as which it connects to the servers.
-    pub(crate) fn begin(&self) -> Result<(), Exit> {
-        credentials::begin(root(self.root.clone()).as_deref(), &self.endpoints)
+    pub(crate) fn init_credentials(&self) -> Result<(), Exit> {
+        credentials::init(resolve_root(self.root.clone()).as_deref(), &self.endpoints)
     }
 
     /// The native endpoints of the servers: those that the user gave, or else known ones.
@@ -31,20 +31,20 @@ impl ServiceArgs {
 }
 
 /// A client of the service.
-pub(crate) fn service(service: &ServiceArgs) -> Result<Client, Exit> {
-    Ok(Client::connect(options(service, None))?)
+pub(crate) fn connect_client(service: &ServiceArgs) -> Result<Client, Exit> {
+    Ok(Client::connect(client_options(service, None))?)
 }
 
 /// The options of a client of the service. Its tokens are bound to `key`, if there is one.
-pub(crate) fn options(service: &ServiceArgs, key: Option<&PrivateKey>) -> Options {
+pub(crate) fn client_options(service: &ServiceArgs, key: Option<&PrivateKey>) -> Options {
     // The trace of the process that started this one, if it passed one on.
     let said = std::env::var(TRACEPARENT).unwrap_or_default();
     let options = Options::new(service.endpoints())
-        .patience(service.patience())
-        .refusals(service.patience.unwrap_or(REFUSALS))
+        .patience(service.timeout())
+        .refusals(service.patience.unwrap_or(REFUSED_TIMEOUT))
         .zone(service.zone.clone())
         .trace(TraceId::of_traceparent(&said).unwrap_or_default());
-    let options = credentials::of_client(options);
+    let options = credentials::apply_to_options(options);
     match key {
         Some(key) => options.key(key.clone()),
         None => options,
@@ -52,9 +52,9 @@ pub(crate) fn options(service: &ServiceArgs, key: Option<&PrivateKey>) -> Option
 }
 
 /// Waits for an answer. Prints a notice on a terminal if it does not come soon.
-pub(crate) async fn answered<T>(answer: impl Future<Output = T>) -> T {
+pub(crate) async fn await_with_notice<T>(answer: impl Future<Output = T>) -> T {
     let mut answer = std::pin::pin!(answer);
-    if let Some(answer) = clock::timeout(SILENCE, &mut answer).await {
+    if let Some(answer) = clock::timeout(NOTICE_DELAY, &mut answer).await {
         return answer;
     }
     if std::io::stderr().is_terminal() {

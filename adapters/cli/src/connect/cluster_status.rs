@@ -9,7 +9,7 @@ use tenure_core::base::ids::ClusterId;
 use tenure_rt::spawn;
 
 /// The time limit for one server. It asks the others, and waits a second for each.
-const PATIENCE: Duration = Duration::from_secs(2);
+const TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The state of all servers. A server of another version may leave out some fields.
 #[derive(Debug, Default, Deserialize)]
@@ -75,7 +75,7 @@ pub(crate) struct ReportedStatus {
 impl ReportedStatus {
     /// The time that a sync of the log takes. A server of an earlier version reports only the
     /// average since its start.
-    pub(crate) fn sync_ms_now(&self) -> f64 {
+    pub(crate) fn recent_sync_ms(&self) -> f64 {
         match self.recent_sync_ms > 0.0 {
             true => self.recent_sync_ms,
             false => self.sync_ms,
@@ -102,17 +102,19 @@ pub(crate) struct ReportedDisk {
 impl ClusterState {
     /// Asks each of these servers for the state of all. A server that is disconnected from the
     /// others knows only its own state, and may not know that it is disconnected.
-    pub(crate) async fn ask(addresses: &[String]) -> Result<Self, Exit> {
-        Self::ask_in(None, addresses).await
+    pub(crate) async fn fetch(addresses: &[String]) -> Result<Self, Exit> {
+        Self::fetch_for_cluster(None, addresses).await
     }
 
-    /// Like [`Self::ask`]. If `cluster` is given, the answers of other clusters do not count.
-    pub(crate) async fn ask_in(
+    /// Like [`Self::fetch`]. If `cluster` is given, the answers of other clusters do not count.
+    pub(crate) async fn fetch_for_cluster(
         cluster: Option<ClusterId>,
         addresses: &[String],
     ) -> Result<Self, Exit> {
         let asked = addresses.iter().cloned();
-        let asked: Vec<_> = asked.map(|http| spawn(view_of(cluster, http))).collect();
+        let asked: Vec<_> = asked
+            .map(|http| spawn(fetch_from_server(cluster, http)))
+            .collect();
         let mut views = Vec::new();
         let mut problem = Exit::new(Code::NoService, "no server has reported its HTTP address");
         for view in asked {
@@ -126,13 +128,13 @@ impl ClusterState {
         }
         match views.is_empty() {
             true => Err(problem),
-            false => Ok(Self::merged(views)),
+            false => Ok(Self::merge(views)),
         }
     }
 
     /// Merges the views of several servers. A server counts as up if any of them could reach it. A
     /// server of an older version passes on only the fields that it knows.
-    pub(crate) fn merged(views: Vec<Self>) -> Self {
+    pub(crate) fn merge(views: Vec<Self>) -> Self {
         let mut all = BTreeMap::<u64, ReportedServer>::new();
         let detail = |it: &ReportedServer| it.status.as_ref().map(|status| status.program_level);
         for mut server in views.into_iter().flat_map(|view| view.servers) {
@@ -150,18 +152,18 @@ impl ClusterState {
     }
 
     /// The servers that answer, with their numbers.
-    pub(crate) fn up(&self) -> impl Iterator<Item = (u64, &ReportedStatus)> {
+    pub(crate) fn up_servers(&self) -> impl Iterator<Item = (u64, &ReportedStatus)> {
         let each = self.servers.iter();
         each.filter_map(|server| Some((server.id, server.status.as_ref()?)))
     }
 
     /// Whether this server answers.
     pub(crate) fn is_up(&self, id: u64) -> bool {
-        self.up().any(|(up, _)| up == id)
+        self.up_servers().any(|(up, _)| up == id)
     }
 
     /// The servers that do not answer, each with the reason.
-    pub(crate) fn down(&self) -> impl Iterator<Item = (&ReportedServer, &str)> {
+    pub(crate) fn down_servers(&self) -> impl Iterator<Item = (&ReportedServer, &str)> {
         let silent = self.servers.iter().filter(|server| server.status.is_none());
         let unknown = "it does not answer";
         silent.map(move |server| (server, server.error.as_deref().unwrap_or(unknown)))
@@ -169,33 +171,36 @@ impl ClusterState {
 
     /// The time that a sync takes on the slowest disk, in milliseconds.
     pub(crate) fn slowest_sync_ms(&self) -> f64 {
-        let syncs = self.up().map(|(_, status)| status.sync_ms_now());
+        let syncs = self.up_servers().map(|(_, status)| status.recent_sync_ms());
         syncs.fold(0.0, f64::max)
     }
 
     /// The highest of a number that the servers report. Zero if none answers.
-    pub(crate) fn most(&self, of: impl Fn(&ReportedStatus) -> u64) -> u64 {
-        self.up().map(|(_, status)| of(status)).max().unwrap_or(0)
+    pub(crate) fn max_reported(&self, of: impl Fn(&ReportedStatus) -> u64) -> u64 {
+        self.up_servers()
+            .map(|(_, status)| of(status))
+            .max()
+            .unwrap_or(0)
     }
 
     /// The leader, if all servers that know one agree.
     pub(crate) fn leader(&self) -> Option<u64> {
-        let mut named = self.up().filter_map(|(_, status)| status.leader);
+        let mut named = self.up_servers().filter_map(|(_, status)| status.leader);
         let first = named.next()?;
         named.all(|next| next == first).then_some(first)
     }
 }
 
 /// The state of all servers, as one of them reports it.
-async fn view_of(cluster: Option<ClusterId>, http: String) -> Result<ClusterState, Exit> {
+async fn fetch_from_server(cluster: Option<ClusterId>, http: String) -> Result<ClusterState, Exit> {
     // A slow name look-up must not count as a server that does not answer.
     drop(tenure_rt::net::resolve_all(&http).await);
-    let view = http::get_at(std::slice::from_ref(&http), PATIENCE, "/v1/servers").await?;
+    let view = http::get_at(std::slice::from_ref(&http), TIMEOUT, "/v1/servers").await?;
     let view: ClusterState =
-        serde_json::from_value(view).map_err(Exit::about(Code::Refused, "/v1/servers"))?;
+        serde_json::from_value(view).map_err(Exit::with_subject(Code::Refused, "/v1/servers"))?;
     let is_other = |id: &String| cluster.is_some_and(|own| own.to_string() != *id);
     let other = view
-        .up()
+        .up_servers()
         .find_map(|(_, it)| it.cluster.clone().filter(is_other));
     match other {
         Some(other) => Err(Exit::refused(format!(

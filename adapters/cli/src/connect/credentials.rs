@@ -2,20 +2,20 @@
 //! way.
 
 use crate::args::DEFAULT_ENDPOINTS;
-use crate::connect::saved_login::{NO_API_KEY, SavedLogin, cluster_of};
+use crate::connect::saved_login::{NO_API_KEY, SavedLogin, authority_id_in_key};
 use crate::output::exit::{Code, Exit};
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 use tenure_client::{Options, api_key_in};
 use tenure_core::base::ids::ClusterId;
-use tenure_core::base::values::{Address, bare};
+use tenure_core::base::values::{Address, trim_pasted};
 use tenure_rt::net::Dialer;
 use tenure_server::{RootAccess, RootError};
 
 /// The variable with the API key, or with `@` and the name of a file that contains it.
 const API_KEY: &str = "TENURE_API_KEY";
 
-static ACCESS: OnceLock<Credentials> = OnceLock::new();
+static CREDENTIALS: OnceLock<Credentials> = OnceLock::new();
 
 /// The cluster, and the identity of this process.
 #[derive(Debug, Default)]
@@ -37,21 +37,21 @@ struct Credentials {
 /// Chooses the identity of this process. With `root` it is an operator who can read the servers'
 /// token key. Otherwise it is the user of an API key, from the environment or from `tenure login`,
 /// if there is one. `said` has the addresses that the user gave.
-pub(crate) fn begin(root: Option<&Path>, said: &[String]) -> Result<(), Exit> {
+pub(crate) fn init(root: Option<&Path>, said: &[String]) -> Result<(), Exit> {
     let access = match root {
-        Some(root) => as_root(root, said)?,
-        None => as_user(said)?,
+        Some(root) => root_credentials(root, said)?,
+        None => user_credentials(said)?,
     };
     // A process uses one cluster, so the first call counts.
-    drop(ACCESS.set(access));
+    drop(CREDENTIALS.set(access));
     Ok(())
 }
 
 /// Uses the cluster to which this invitation belongs.
-pub(crate) fn begin_invited(invitation: &str) {
+pub(crate) fn init_from_invitation(invitation: &str) {
     let authority = invitation.get(32..).unwrap_or_default();
     if let Some(dialer) = Dialer::trusting(authority) {
-        drop(ACCESS.set(Credentials {
+        drop(CREDENTIALS.set(Credentials {
             dialer,
             authorities: vec![authority.to_owned()],
             ..Credentials::default()
@@ -59,8 +59,8 @@ pub(crate) fn begin_invited(invitation: &str) {
     }
 }
 
-fn as_root(root: &Path, said: &[String]) -> Result<Credentials, Exit> {
-    let about = Exit::about(Code::Config, format!("--root {}", root.display()));
+fn root_credentials(root: &Path, said: &[String]) -> Result<Credentials, Exit> {
+    let about = Exit::with_subject(Code::Config, format!("--root {}", root.display()));
     let opened = RootAccess::open(root).and_then(|opened| {
         // The default endpoints may belong to another cluster.
         match opened.are_members_denied && said.is_empty() {
@@ -80,17 +80,22 @@ fn as_root(root: &Path, said: &[String]) -> Result<Credentials, Exit> {
     })
 }
 
-fn as_user(said: &[String]) -> Result<Credentials, Exit> {
+fn user_credentials(said: &[String]) -> Result<Credentials, Exit> {
     // A value that is not text counts as a wrong key, and not as none.
     let given = std::env::var_os(API_KEY).map(|key| key.to_string_lossy().into_owned());
-    let given = given.as_deref().map(bare).filter(|key| !key.is_empty());
+    let given = given
+        .as_deref()
+        .map(trim_pasted)
+        .filter(|key| !key.is_empty());
     let file = given.and_then(|key| key.strip_prefix('@')).map(Path::new);
-    let saved = SavedLogin::saved().map_err(Exit::config)?;
+    let saved = SavedLogin::load().map_err(Exit::config)?;
     let login = match given {
         Some(key) => {
             let api_key = file.map_or_else(|| Ok(key.to_owned()), api_key_in);
-            let api_key = api_key.map_err(Exit::about(Code::Config, API_KEY))?;
-            let same = saved.filter(|login| cluster_of(&login.api_key) == cluster_of(&api_key));
+            let api_key = api_key.map_err(Exit::with_subject(Code::Config, API_KEY))?;
+            let same = saved.filter(|login| {
+                authority_id_in_key(&login.api_key) == authority_id_in_key(&api_key)
+            });
             let endpoints = same.map_or_else(Vec::new, |login| login.endpoints);
             SavedLogin { api_key, endpoints }
         }
@@ -105,7 +110,7 @@ fn as_user(said: &[String]) -> Result<Credentials, Exit> {
             }
         }
     };
-    let authority = cluster_of(&login.api_key).unwrap_or_default();
+    let authority = authority_id_in_key(&login.api_key).unwrap_or_default();
     let dialer = Dialer::trusting(authority);
     let dialer = dialer.ok_or_else(|| Exit::config(format!("{API_KEY}: {NO_API_KEY}")))?;
     Ok(Credentials {
@@ -121,33 +126,33 @@ fn as_user(said: &[String]) -> Result<Credentials, Exit> {
 
 /// Whether this process is an operator with the token key.
 pub(crate) fn is_root() -> bool {
-    ACCESS.get().is_some_and(|access| access.is_root)
+    CREDENTIALS.get().is_some_and(|access| access.is_root)
 }
 
 /// The cluster of the data directory that `--root` names.
 pub(crate) fn root_cluster() -> Option<ClusterId> {
-    ACCESS.get()?.cluster
+    CREDENTIALS.get()?.cluster
 }
 
 /// Whether this is the identifier of a certificate authority of the cluster.
 pub(crate) fn is_authority(id: &str) -> bool {
-    ACCESS
+    CREDENTIALS
         .get()
         .is_some_and(|access| access.authorities.iter().any(|known| known == id))
 }
 
 /// The API key of this process for its next connection, if it has one.
 pub(crate) fn api_key() -> Option<String> {
-    let access = ACCESS.get()?;
+    let access = CREDENTIALS.get()?;
     let read = access.api_key_file.as_deref().map(api_key_in);
     // A file that is being replaced may be away for a moment.
     read.and_then(Result::ok).or_else(|| access.api_key.clone())
 }
 
 /// The options of a client that reaches the cluster in this way.
-pub(crate) fn of_client(options: Options) -> Options {
+pub(crate) fn apply_to_options(options: Options) -> Options {
     let options = options.dialer(dialer().clone());
-    let Some(access) = ACCESS.get() else {
+    let Some(access) = CREDENTIALS.get() else {
         return options;
     };
     let options = options.api_key(access.api_key.clone().unwrap_or_default());
@@ -159,7 +164,9 @@ pub(crate) fn of_client(options: Options) -> Options {
 
 /// The dialer for all connections of this process.
 pub(crate) fn dialer() -> &'static Dialer {
-    ACCESS.get().map_or(&Dialer::PLAIN, |access| &access.dialer)
+    CREDENTIALS
+        .get()
+        .map_or(&Dialer::PLAIN, |access| &access.dialer)
 }
 
 /// The addresses of the servers for native clients: those that the user gave, or else the known
@@ -168,9 +175,11 @@ pub(crate) fn endpoints(said: &[String]) -> Vec<String> {
     if !said.is_empty() {
         return said.to_vec();
     }
-    match ACCESS.get().map(|access| &access.endpoints) {
+    match CREDENTIALS.get().map(|access| &access.endpoints) {
         Some(known) if !known.is_empty() => known.clone(),
-        _ if !crate::connect::probe::urls().is_empty() => crate::connect::probe::urls(),
+        _ if !crate::connect::probe::urls_from_env().is_empty() => {
+            crate::connect::probe::urls_from_env()
+        }
         Some(_) | None => DEFAULT_ENDPOINTS.split(',').map(str::to_owned).collect(),
     }
 }

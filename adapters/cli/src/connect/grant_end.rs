@@ -6,7 +6,7 @@ use tenure_core::base::limits::HISTORY_PAGE_MAX;
 
 /// How the holder lost the grant. `None` if the holder released it, perhaps without getting the
 /// answer.
-pub(crate) async fn how(client: &Client, key: Key, fence: Fence) -> Option<String> {
+pub(crate) async fn find_loss_reason(client: &Client, key: Key, fence: Fence) -> Option<String> {
     let query = EventQuery {
         of: Scope::Lock(key),
         after: None,
@@ -18,7 +18,7 @@ pub(crate) async fn how(client: &Client, key: Key, fence: Fence) -> Option<Strin
     };
     let events = page.transitions.iter().rev();
     for event in events.filter(|event| event.claim == Claim::Grant(fence)) {
-        let cause = event.cause.as_ref().map(print::cause);
+        let cause = event.cause.as_ref().map(print::format_cause);
         let cause = cause.map_or_else(String::new, |cause| format!(" by {cause}"));
         match event.what {
             LockEventKind::Released | LockEventKind::Replaced => return None,

@@ -4,7 +4,7 @@ use crate::args::ServiceArgs;
 use crate::connect::probe::{self, EndpointAnswer};
 use crate::connect::{client, credentials, saved_login};
 use crate::output::exit::{Code, Exit};
-use crate::output::json::text;
+use crate::output::json::str_or_empty;
 use crate::output::{print, suggested_commands};
 use serde_json::Value;
 use std::fmt;
@@ -17,36 +17,39 @@ use tenure_core::base::values::Address;
 use tenure_rt::net::Dialer;
 use tenure_rt::sync::mpsc;
 use tenure_rt::{clock, spawn};
-use tenure_server::client::{Download, ask_at, is_answer_lost};
-pub(crate) use tenure_server::client::{HttpRequest, escaped};
+use tenure_server::client::{Download, is_answer_lost, send_to_host};
+pub(crate) use tenure_server::client::{HttpRequest, percent_encode};
 use tenure_server::console::progress::Progress;
 
 /// How long to wait for further servers after the first has answered.
-const LATE: Duration = Duration::from_millis(200);
+const STRAGGLER_WAIT: Duration = Duration::from_millis(200);
 
 /// How long to wait for an answer that needs no majority.
-const STALE_PATIENCE: Duration = Duration::from_secs(4);
+const STALE_READ_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// How long a server may be silent while it sends a file. It writes a whole snapshot before the first
 /// byte.
-const DOWNLOAD_SILENCE: Duration = Duration::from_secs(60);
+const DOWNLOAD_IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The path of a resource in the zone.
-pub(crate) fn in_zone(service: &ServiceArgs, path: &str) -> String {
-    format!("/v1/zones/{}/{path}", escaped(&service.zone))
+pub(crate) fn zone_path(service: &ServiceArgs, path: &str) -> String {
+    format!("/v1/zones/{}/{path}", percent_encode(&service.zone))
 }
 
 /// Sends a request to a server that answers, within the patience of the service.
-pub(crate) async fn ask(service: &ServiceArgs, ask: &Ask<'_>) -> Result<Value, Exit> {
-    let until = clock::now().plus(service.patience());
-    let addresses = addresses(service).await?;
-    let addresses = responsive_first(credentials::dialer(), &addresses, until).await;
-    ask_first(credentials::dialer(), &addresses, until, ask).await
+pub(crate) async fn send_request(
+    service: &ServiceArgs,
+    ask: &HttpRequest<'_>,
+) -> Result<Value, Exit> {
+    let until = clock::now().plus(service.timeout());
+    let addresses = discover_addresses(service).await?;
+    let addresses = sort_responsive_first(credentials::dialer(), &addresses, until).await;
+    send_with_failover(credentials::dialer(), &addresses, until, ask).await
 }
 
 /// Reads a resource from a server that answers.
 pub(crate) async fn get(service: &ServiceArgs, path: &str) -> Result<Value, Exit> {
-    ask(service, &HttpRequest::get(path)).await
+    send_request(service, &HttpRequest::get(path)).await
 }
 
 /// Posts a form to a server that answers.
@@ -60,7 +63,7 @@ pub(crate) async fn post(
         form,
         ..HttpRequest::get(path)
     };
-    ask(service, &post).await
+    send_request(service, &post).await
 }
 
 /// Reads a resource from the first of these servers that serves it, within `patience`.
@@ -69,7 +72,7 @@ pub(crate) async fn get_at(
     patience: Duration,
     path: &str,
 ) -> Result<Value, Exit> {
-    ask_first(
+    send_with_failover(
         credentials::dialer(),
         addresses,
         clock::now().plus(patience),
@@ -85,30 +88,35 @@ pub(crate) async fn download(
     path: &str,
     to: &mut File,
 ) -> Result<io::Result<()>, Exit> {
-    let until = clock::now().plus(service.patience());
-    let addresses = addresses(service).await?;
+    let until = clock::now().plus(service.timeout());
+    let addresses = discover_addresses(service).await?;
     let api_key = credentials::api_key();
     let ask = HttpRequest {
         api_key: api_key.as_deref(),
         ..HttpRequest::get(path)
     };
     let mut failures = Vec::new();
-    for http in responsive_first(credentials::dialer(), &addresses, until).await {
+    for http in sort_responsive_first(credentials::dialer(), &addresses, until).await {
         match download_from(&http, &ask, to).await {
             Ok(DownloadOutcome::File(written)) => return Ok(written),
             Ok(DownloadOutcome::Problem(status @ (429 | 500..), body)) => {
-                failures.push(format!("{http}: {}", refused(status, &body).message));
+                failures.push(format!(
+                    "{http}: {}",
+                    problem_to_exit(status, &body).message
+                ));
             }
             Ok(DownloadOutcome::Problem(404, _)) => {
                 failures.push(format!(
                     "{http}: this server is too old for the request: upgrade it"
                 ));
             }
-            Ok(DownloadOutcome::Problem(status, body)) => return Err(refused(status, &body)),
+            Ok(DownloadOutcome::Problem(status, body)) => {
+                return Err(problem_to_exit(status, &body));
+            }
             Err(error) => failures.push(format!("{http}: {error}")),
         }
     }
-    Err(Exit::new(Code::NoService, failures.join("; ")).with_reason())
+    Err(Exit::new(Code::NoService, failures.join("; ")).mark_has_reason())
 }
 
 /// What a server answered to the request for a file.
@@ -119,20 +127,25 @@ enum DownloadOutcome {
     Problem(u16, Value),
 }
 
-async fn download_from(http: &str, ask: &Ask<'_>, to: &mut File) -> io::Result<DownloadOutcome> {
-    let mut answer = in_time(Download::begin(credentials::dialer(), http, ask)).await?;
+async fn download_from(
+    http: &str,
+    ask: &HttpRequest<'_>,
+    to: &mut File,
+) -> io::Result<DownloadOutcome> {
+    let mut answer =
+        with_download_timeout(Download::start(credentials::dialer(), http, ask)).await?;
     if answer.status() != 200 {
         let status = answer.status();
         return Ok(DownloadOutcome::Problem(
             status,
-            in_time(answer.document()).await?,
+            with_download_timeout(answer.read_json()).await?,
         ));
     }
     // Another server may have sent a part.
     let mut written = to.set_len(0).and_then(|()| to.rewind());
     let mut progress = Progress::of_bytes("Saving the backup", answer.bytes_left());
     while written.is_ok()
-        && let Some(piece) = in_time(answer.piece()).await?
+        && let Some(piece) = with_download_timeout(answer.next_chunk()).await?
     {
         written = to.write_all(&piece);
         progress.add(piece.len());
@@ -140,18 +153,18 @@ async fn download_from(http: &str, ask: &Ask<'_>, to: &mut File) -> io::Result<D
     Ok(DownloadOutcome::File(written))
 }
 
-async fn in_time<T>(step: impl Future<Output = io::Result<T>>) -> io::Result<T> {
-    let done = clock::timeout(DOWNLOAD_SILENCE, step).await;
+async fn with_download_timeout<T>(step: impl Future<Output = io::Result<T>>) -> io::Result<T> {
+    let done = clock::timeout(DOWNLOAD_IDLE_TIMEOUT, step).await;
     done.unwrap_or_else(|| Err(io::Error::other("no answer in time")))
 }
 
 /// Reads a part of the shared configuration, to print it. An operator with the token key needs it
 /// most when there is no majority, and then gets what one server knows, with a warning.
 pub(crate) async fn read_config(service: &ServiceArgs, path: &str) -> Result<Value, Exit> {
-    let until = clock::now().plus(service.patience());
-    let addresses = addresses(service).await?;
-    let addresses = responsive_first(credentials::dialer(), &addresses, until).await;
-    match ask_first(
+    let until = clock::now().plus(service.timeout());
+    let addresses = discover_addresses(service).await?;
+    let addresses = sort_responsive_first(credentials::dialer(), &addresses, until).await;
+    match send_with_failover(
         credentials::dialer(),
         &addresses,
         until,
@@ -160,7 +173,12 @@ pub(crate) async fn read_config(service: &ServiceArgs, path: &str) -> Result<Val
     .await
     {
         Err(exit) if exit.code == Code::NoService && credentials::is_root() => {
-            let known = get_at(&addresses, STALE_PATIENCE, &format!("{path}?stale=true")).await;
+            let known = get_at(
+                &addresses,
+                STALE_READ_TIMEOUT,
+                &format!("{path}?stale=true"),
+            )
+            .await;
             known.inspect(|_| print::warn_of_stale()).map_err(|_| exit)
         }
         read => read,
@@ -169,21 +187,28 @@ pub(crate) async fn read_config(service: &ServiceArgs, path: &str) -> Result<Val
 
 /// The HTTP addresses of the servers: those that a native endpoint reports, and those that follow
 /// from the addresses that the user gave.
-pub(crate) async fn addresses(service: &ServiceArgs) -> Result<Vec<String>, Exit> {
+pub(crate) async fn discover_addresses(service: &ServiceArgs) -> Result<Vec<String>, Exit> {
     let endpoints = service.endpoints();
-    let answers = probe::until_one_answers(&endpoints).await;
+    let answers = probe::probe_until_answer(&endpoints).await;
     let given = answers.iter().filter(|one| one.is_http);
     let given: Vec<String> = given.map(|one| one.endpoint.clone()).collect();
     let first = answers
         .iter()
         .find_map(|one| Some((one, one.answer.as_ref().ok()?)));
     let (own, balancer) = match first {
-        Some((one, servers)) => (own_addresses(servers), of_balancer(service, one)),
+        Some((one, servers)) => (
+            configured_addresses(servers),
+            balancer_addresses(service, one),
+        ),
         None if !given.is_empty() => return Ok(given),
         // A server may be starting, or slow.
         None => {
-            let servers = client::answered(client::service(service)?.servers()).await?;
-            (own_addresses(&servers), saved_login::saved_urls(&endpoints))
+            let servers =
+                client::await_with_notice(client::connect_client(service)?.servers()).await?;
+            (
+                configured_addresses(&servers),
+                saved_login::saved_urls(&endpoints),
+            )
         }
     };
     // Servers that have moved may report their old addresses until an operator corrects them.
@@ -204,7 +229,7 @@ pub(crate) async fn addresses(service: &ServiceArgs) -> Result<Vec<String>, Exit
 }
 
 /// The HTTP addresses that the servers have in the shared configuration.
-pub(crate) fn own_addresses(servers: &Servers) -> Vec<String> {
+pub(crate) fn configured_addresses(servers: &Servers) -> Vec<String> {
     servers
         .servers
         .iter()
@@ -214,7 +239,7 @@ pub(crate) fn own_addresses(servers: &Servers) -> Vec<String> {
 
 /// The HTTP addresses that may belong to an endpoint which is not a server's own, such as that of a
 /// load balancer. The servers' own addresses may be unreachable from here.
-pub(crate) fn of_balancer(service: &ServiceArgs, one: &EndpointAnswer) -> Vec<String> {
+pub(crate) fn balancer_addresses(service: &ServiceArgs, one: &EndpointAnswer) -> Vec<String> {
     let mut members = one.answer.iter().flat_map(|known| &known.servers);
     let is_own = members.any(|it| it.client == one.endpoint || it.http == one.endpoint);
     let Some(at) = Address::parse(&one.endpoint).ok().filter(|_| !is_own) else {
@@ -223,7 +248,11 @@ pub(crate) fn of_balancer(service: &ServiceArgs, one: &EndpointAnswer) -> Vec<St
     if one.is_http {
         return vec![one.endpoint.clone()];
     }
-    let mut named = [saved_login::saved_urls(&service.endpoints()), probe::urls()].concat();
+    let mut named = [
+        saved_login::saved_urls(&service.endpoints()),
+        probe::urls_from_env(),
+    ]
+    .concat();
     // The variable may be meant for another cluster.
     named.retain(|url| Address::parse(url).is_ok_and(|url| url.host() == at.host() && url != at));
     if named.is_empty() {
@@ -234,7 +263,7 @@ pub(crate) fn of_balancer(service: &ServiceArgs, one: &EndpointAnswer) -> Vec<St
 
 /// Sorts the servers that answer to the front. A process that hangs accepts connections but does
 /// not answer.
-pub(crate) async fn responsive_first(
+pub(crate) async fn sort_responsive_first(
     dialer: &Dialer,
     addresses: &[String],
     until: HostTime,
@@ -243,7 +272,7 @@ pub(crate) async fn responsive_first(
     for http in addresses.iter().cloned() {
         let (sender, dialer) = (sender.clone(), dialer.clone());
         drop(spawn(async move {
-            if ask_at(&dialer, &http, &HttpRequest::get("/healthz"))
+            if send_to_host(&dialer, &http, &HttpRequest::get("/healthz"))
                 .await
                 .is_ok()
             {
@@ -256,7 +285,7 @@ pub(crate) async fn responsive_first(
     let mut patience = until.since(clock::now()) / 2;
     while let Some(Some(http)) = clock::timeout(patience, receiver.recv()).await {
         living.push(http);
-        patience = LATE;
+        patience = STRAGGLER_WAIT;
     }
     let mut sorted = addresses.to_vec();
     sorted.sort_by_key(|http| !living.contains(http));
@@ -266,11 +295,11 @@ pub(crate) async fn responsive_first(
 /// Sends a request to one server after the other until one serves it. A read goes on to the next
 /// server when half of the remaining time has passed. A change goes on only if it had no effect, or
 /// cannot take effect twice.
-async fn ask_first(
+async fn send_with_failover(
     dialer: &Dialer,
     addresses: &[String],
     until: HostTime,
-    ask: &Ask<'_>,
+    ask: &HttpRequest<'_>,
 ) -> Result<Value, Exit> {
     let traceparent = std::env::var(client::TRACEPARENT).ok();
     let api_key = credentials::api_key();
@@ -287,27 +316,27 @@ async fn ask_first(
             "GET" if !is_last => left / 2,
             _ => left,
         };
-        match clock::timeout(patience, ask_at(dialer, http, ask)).await {
+        match clock::timeout(patience, send_to_host(dialer, http, ask)).await {
             Some(Ok((200, body))) => return Ok(body),
             Some(Ok((status, body))) => {
-                let refused = refused(status, &body);
+                let refused = problem_to_exit(status, &body);
                 if !matches!(status, 429 | 503) {
                     return Err(refused);
                 }
                 reason.get_or_insert(refused.message);
             }
-            Some(Err(error)) if is_answer_lost(&error) && !may_repeat(ask) => {
-                return Err(in_doubt(http, error));
+            Some(Err(error)) if is_answer_lost(&error) && !can_repeat(ask) => {
+                return Err(in_doubt_error(http, error));
             }
-            None if !left.is_zero() && !may_repeat(ask) => {
-                return Err(in_doubt(http, "no answer in time"));
+            None if !left.is_zero() && !can_repeat(ask) => {
+                return Err(in_doubt_error(http, "no answer in time"));
             }
             Some(Err(error)) => silent.push(format!("{http}: {error}")),
             None => silent.push(format!("{http}: no answer in time")),
         }
     }
     Err(match reason {
-        Some(reason) => Exit::new(Code::NoService, reason).with_reason(),
+        Some(reason) => Exit::new(Code::NoService, reason).mark_has_reason(),
         None if silent.is_empty() => {
             Exit::new(Code::NoService, "no server has reported its HTTP address")
         }
@@ -322,26 +351,27 @@ async fn ask_first(
 }
 
 /// Whether a request may be sent again although a server may have executed it.
-fn may_repeat(ask: &Ask<'_>) -> bool {
+fn can_repeat(ask: &HttpRequest<'_>) -> bool {
     let is_harmless = ask.path.ends_with(":verify") || ask.path.ends_with(":transfer-leader");
     ask.method == "GET" || is_harmless || ask.expect.is_some()
 }
 
 /// The error for a change that got no answer from the server at `http`.
-fn in_doubt(http: &str, why: impl fmt::Display) -> Exit {
+fn in_doubt_error(http: &str, why: impl fmt::Display) -> Exit {
     let advice = "the change may have been made: see `tenure config history` before you repeat it";
     Exit::new(Code::NoService, format!("{advice}. {http}: {why}"))
 }
 
-fn refused(status: u16, problem: &Value) -> Exit {
-    let [field, detail, code] = ["field", "detail", "code"].map(|name| text(&problem[name]));
-    let field = &print::text(field);
+fn problem_to_exit(status: u16, problem: &Value) -> Exit {
+    let [field, detail, code] =
+        ["field", "detail", "code"].map(|name| str_or_empty(&problem[name]));
+    let field = &print::safe_text(field);
     let mut message = match detail.contains(field) {
         true => format!("{detail} ({code})"), // also without a field
         false => format!("{field}: {detail} ({code})"),
     };
     if code == codes::UNKNOWN_ZONE.name {
-        message += &format!(": {}", suggested_commands::for_unknown_zone());
+        message += &format!(": {}", suggested_commands::unknown_zone_advice());
     }
     match status {
         400 | 404 => Exit::usage(message),
@@ -352,7 +382,7 @@ fn refused(status: u16, problem: &Value) -> Exit {
 
 #[cfg(test)]
 mod tests {
-    use super::{Code, HttpRequest, ask_first, responsive_first};
+    use super::{Code, HttpRequest, send_with_failover, sort_responsive_first};
     use bytes::BytesMut;
     use std::net::{Ipv4Addr, SocketAddr, TcpListener};
     use std::time::Duration;
@@ -360,13 +390,13 @@ mod tests {
     use tenure_rt::{block_on, clock, spawn};
 
     /// The address of a server that reads one request, sends `answer`, and closes the connection.
-    async fn answering(answer: &'static str) -> String {
+    async fn spawn_mock_server(answer: &'static str) -> String {
         let any = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
         let server = Listener::bind(any).await.expect("a port is free");
         let at = server.local_addr().expect("it listens").to_string();
         drop(spawn(async move {
             let (incoming, _) = server.accept().await;
-            let mut stream = incoming.greet().await.expect("there is nothing to do");
+            let mut stream = incoming.handshake().await.expect("there is nothing to do");
             drop(stream.read(&mut BytesMut::new()).await);
             drop(stream.write_all(&mut BytesMut::from(answer)).await);
         }));
@@ -389,9 +419,12 @@ mod tests {
         ];
         for (ask, expected) in cases {
             let answer = block_on(async move {
-                let addresses = [answering("HTTP").await, answering(SERVED).await];
+                let addresses = [
+                    spawn_mock_server("HTTP").await,
+                    spawn_mock_server(SERVED).await,
+                ];
                 let until = clock::now().plus(Duration::from_secs(60));
-                ask_first(&Dialer::PLAIN, &addresses, until, &ask).await
+                send_with_failover(&Dialer::PLAIN, &addresses, until, &ask).await
             });
             let failed = answer.expect("there is a runtime").err();
             let code = failed.as_ref().map(|exit| exit.code);
@@ -409,7 +442,7 @@ mod tests {
             let at = living.local_addr().expect("it listens").to_string();
             drop(spawn(async move {
                 let (incoming, _) = living.accept().await;
-                let mut stream = incoming.greet().await.expect("there is nothing to do");
+                let mut stream = incoming.handshake().await.expect("there is nothing to do");
                 drop(stream.read(&mut BytesMut::new()).await);
                 let answer = "HTTP/1.1 200 OK\r\n\r\n{}";
                 drop(stream.write_all(&mut BytesMut::from(answer)).await);
@@ -420,7 +453,7 @@ mod tests {
             let addresses: Vec<String> = hung.chain([at.clone()]).collect();
             let until = clock::now().plus(Duration::from_secs(60));
             (
-                responsive_first(&Dialer::PLAIN, &addresses, until).await,
+                sort_responsive_first(&Dialer::PLAIN, &addresses, until).await,
                 at,
             )
         });

@@ -4,22 +4,22 @@ use crate::args::DEFAULT_ENDPOINTS;
 use crate::connect::credentials;
 use crate::connect::saved_login::SavedLogin;
 use crate::output::exit::{Code, Exit};
-use crate::output::print::joined;
+use crate::output::print::join_with;
 use bytes::BytesMut;
 use std::io::ErrorKind;
 use std::time::Duration;
 use tenure_client::{Client, Options, Servers};
 use tenure_core::base::ids::ClusterId;
-use tenure_core::base::values::{Address, bare};
+use tenure_core::base::values::{Address, trim_pasted};
 use tenure_core::wire::client::{ClientConnection, ServerMessage};
 use tenure_rt::net::{Dialer, Stream};
 use tenure_rt::sync::mpsc;
-use tenure_rt::tls::{AuthenticatedUser, is_foreign};
+use tenure_rt::tls::{AuthenticatedUser, is_other_cluster};
 use tenure_rt::{clock, spawn};
 use tenure_server::console::shell_quote;
 
 /// How long a server may take to accept a connection, and again to answer.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(1);
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The answer at one endpoint.
 pub(crate) struct EndpointAnswer {
@@ -39,8 +39,8 @@ pub(crate) struct EndpointAnswer {
 
 /// Asks all endpoints at once for the servers of the cluster. A server without a leader answers
 /// too.
-pub(crate) async fn ask_each(endpoints: &[String]) -> Vec<EndpointAnswer> {
-    let ask = |endpoint: &String| spawn(ask_one(endpoint.clone()));
+pub(crate) async fn probe_all(endpoints: &[String]) -> Vec<EndpointAnswer> {
+    let ask = |endpoint: &String| spawn(probe_endpoint(endpoint.clone()));
     let asked: Vec<_> = endpoints.iter().map(ask).collect();
     let mut all = Vec::with_capacity(asked.len());
     for one in asked {
@@ -51,9 +51,11 @@ pub(crate) async fn ask_each(endpoints: &[String]) -> Vec<EndpointAnswer> {
 
 /// The addresses in `TENURE_URLS`, the variable of the clients for Python and TypeScript. An invalid
 /// one stays as it is, and fails when it is dialed.
-pub(crate) fn urls() -> Vec<String> {
+pub(crate) fn urls_from_env() -> Vec<String> {
     let urls = std::env::var("TENURE_URLS").unwrap_or_default();
-    let urls = bare(&urls).split([',', ' ']).filter(|url| !url.is_empty());
+    let urls = trim_pasted(&urls)
+        .split([',', ' '])
+        .filter(|url| !url.is_empty());
     let parsed =
         |url: &str| Options::parse_endpoint(url).map_or_else(|_| url.to_owned(), String::from);
     urls.map(parsed).collect()
@@ -61,16 +63,16 @@ pub(crate) fn urls() -> Vec<String> {
 
 /// The answers of the endpoints, until one has listed the servers of the cluster, or none does so
 /// soon.
-pub(crate) async fn until_one_answers(endpoints: &[String]) -> Vec<EndpointAnswer> {
+pub(crate) async fn probe_until_answer(endpoints: &[String]) -> Vec<EndpointAnswer> {
     let (sender, mut receiver) = mpsc::channel(endpoints.len().max(1));
     for endpoint in endpoints.iter().cloned() {
         let sender = sender.clone();
         drop(spawn(async move {
-            drop(sender.send(ask_one(endpoint).await).await)
+            drop(sender.send(probe_endpoint(endpoint).await).await)
         }));
     }
     drop(sender);
-    let until = clock::now().plus(3 * PATIENCE);
+    let until = clock::now().plus(3 * TIMEOUT);
     let mut answers: Vec<EndpointAnswer> = Vec::new();
     while answers.last().is_none_or(|one| one.answer.is_err())
         && let Some(Some(one)) = clock::timeout(until.since(clock::now()), receiver.recv()).await
@@ -80,15 +82,15 @@ pub(crate) async fn until_one_answers(endpoints: &[String]) -> Vec<EndpointAnswe
     answers
 }
 
-async fn ask_one(endpoint: String) -> EndpointAnswer {
-    let given = ask_port(endpoint).await;
+async fn probe_endpoint(endpoint: String) -> EndpointAnswer {
+    let given = probe_port(endpoint).await;
     let http = Address::parse(&given.endpoint)
         .ok()
         .filter(|_| given.is_http);
     let Some(native) = http.as_ref().and_then(Options::native_beside) else {
         return given;
     };
-    let beside = ask_port(native.to_string()).await;
+    let beside = probe_port(native.to_string()).await;
     let explained = |why| {
         format!(
             "is a port for HTTP, and the native port is not {native} ({why}): set --endpoints or TENURE_ENDPOINTS to the native address"
@@ -102,21 +104,21 @@ async fn ask_one(endpoint: String) -> EndpointAnswer {
     }
 }
 
-async fn ask_port(endpoint: String) -> EndpointAnswer {
+async fn probe_port(endpoint: String) -> EndpointAnswer {
     let (mut is_refused, mut is_http, mut cluster) = (false, false, None);
     let mut lacks_credentials = false;
-    let answer = match credentials::dialer().dial(&endpoint, PATIENCE).await {
+    let answer = match credentials::dialer().dial(&endpoint, TIMEOUT).await {
         Err(error) => {
             is_refused = error.kind() == ErrorKind::ConnectionRefused;
-            lacks_credentials = is_foreign(&error);
+            lacks_credentials = is_other_cluster(&error);
             Err(error.to_string())
         }
-        Ok(stream) => match greeting(stream).await {
+        Ok(stream) => match read_greeting(stream).await {
             Greeting::WantsTls => {
                 lacks_credentials = true;
                 Err(format!(
                     "uses TLS, and needs an API key: run `tenure login {}`, set TENURE_API_KEY, or add --root PATH with the server's data directory or configuration file",
-                    shell_quote::word(&endpoint)
+                    shell_quote::quote(&endpoint)
                 ))
             }
             Greeting::Http => {
@@ -141,9 +143,9 @@ async fn ask_port(endpoint: String) -> EndpointAnswer {
 }
 
 /// Whether a server greets native clients at this address.
-pub(crate) async fn is_native(dialer: &Dialer, address: &str) -> bool {
-    match dialer.dial(address, PATIENCE).await {
-        Ok(stream) => matches!(greeting(stream).await, Greeting::Hello(_)),
+pub(crate) async fn is_native_port(dialer: &Dialer, address: &str) -> bool {
+    match dialer.dial(address, TIMEOUT).await {
+        Ok(stream) => matches!(read_greeting(stream).await, Greeting::Hello(_)),
         Err(_) => false,
     }
 }
@@ -162,9 +164,9 @@ enum Greeting {
 
 /// Sends the probe, and reads the first answer. A native port sends its hello, or a TLS alert if it
 /// expects TLS.
-async fn greeting(mut stream: Stream) -> Greeting {
+async fn read_greeting(mut stream: Stream) -> Greeting {
     const ALERT: u8 = 21; // RFC 8446, section 5.1
-    let is_plain = stream.caller().user() == AuthenticatedUser::Local;
+    let is_plain = stream.peer_identity().user() == AuthenticatedUser::Local;
     let asked = async {
         let mut probe = BytesMut::from(&Options::PORT_PROBE[..]);
         stream.write_all(&mut probe).await.ok()?;
@@ -184,14 +186,18 @@ async fn greeting(mut stream: Stream) -> Greeting {
         let cluster = read_hello(&mut stream, &mut input).await;
         cluster.map(Greeting::Hello)
     };
-    let asked = clock::timeout(PATIENCE, asked).await;
+    let asked = clock::timeout(TIMEOUT, asked).await;
     asked.flatten().unwrap_or(Greeting::Unknown)
 }
 
 async fn read_hello(stream: &mut Stream, input: &mut BytesMut) -> Option<ClusterId> {
     let mut connection = ClientConnection::default();
     loop {
-        match connection.read(input).ok()?.map(|read| read.message) {
+        match connection
+            .read_response(input)
+            .ok()?
+            .map(|read| read.message)
+        {
             Some(ServerMessage::Hello { cluster, .. }) => return Some(cluster),
             None if stream.read(input).await.ok()? > 0 => {}
             Some(_) | None => return None,
@@ -200,7 +206,7 @@ async fn read_hello(stream: &mut Stream, input: &mut BytesMut) -> Option<Cluster
 }
 
 async fn discover_servers(endpoint: &str) -> Result<Servers, String> {
-    let options = credentials::of_client(Options::new([endpoint]).patience(PATIENCE));
+    let options = credentials::apply_to_options(Options::new([endpoint]).patience(TIMEOUT));
     let client = Client::connect(options).map_err(|error| error.to_string())?;
     let servers = client.servers().await;
     servers.map_err(|error| match error.is_no_service() {
@@ -212,22 +218,26 @@ async fn discover_servers(endpoint: &str) -> Result<Servers, String> {
 
 /// Adds the reason for each endpoint to the error that no server answered. If all servers that run
 /// need other credentials, a retry cannot help, and the exit code says so.
-pub(crate) async fn diagnose(error: &str, endpoints: &[String]) -> Exit {
-    let answers = ask_each(endpoints).await;
+pub(crate) async fn diagnose_no_service(error: &str, endpoints: &[String]) -> Exit {
+    let answers = probe_all(endpoints).await;
     let mut running = answers.iter().filter(|one| !one.is_refused).peekable();
     let code = match running.peek().is_some() && running.all(|one| one.lacks_credentials) {
         true => Code::NotPermitted,
         false => Code::NoService,
     };
-    Exit::new(code, format!("{error}: {}", why(endpoints, &answers))).with_reason()
+    Exit::new(
+        code,
+        format!("{error}: {}", format_failures(endpoints, &answers)),
+    )
+    .mark_has_reason()
 }
 
-fn why(endpoints: &[String], answers: &[EndpointAnswer]) -> String {
+fn format_failures(endpoints: &[String], answers: &[EndpointAnswer]) -> String {
     if answers.iter().all(|one| one.is_refused) {
         let endpoints = endpoints.join(", ");
         let has_cluster = endpoints.replace(' ', "") != DEFAULT_ENDPOINTS
             || credentials::is_root()
-            || SavedLogin::saved().is_ok_and(|login| login.is_some());
+            || SavedLogin::load().is_ok_and(|login| login.is_some());
         let advice = match has_cluster {
             true => {
                 "Check that the servers run, and that the addresses are right (--endpoints, TENURE_ENDPOINTS or `tenure login`)"
@@ -250,5 +260,5 @@ fn why(endpoints: &[String], answers: &[EndpointAnswer]) -> String {
         };
         format!("{} {said}", one.endpoint)
     });
-    joined(each, "; ")
+    join_with(each, "; ")
 }

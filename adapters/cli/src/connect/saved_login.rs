@@ -34,14 +34,14 @@ pub(crate) fn saved_urls(endpoints: &[String]) -> Vec<String> {
 
 impl SavedLogin {
     /// Reads the saved login, if there is one.
-    pub(crate) fn saved() -> Result<Option<Self>, String> {
+    pub(crate) fn load() -> Result<Option<Self>, String> {
         Ok(LoginFile::read()?.map(|saved| saved.login))
     }
 }
 
 impl LoginFile {
     fn read() -> Result<Option<Self>, String> {
-        let Some(file) = folder().map(|folder| folder.join("login")) else {
+        let Some(file) = config_folder().map(|folder| folder.join("login")) else {
             return Ok(None);
         };
         // Either there is no login, or HOME belongs to another account than that of this process.
@@ -54,7 +54,7 @@ impl LoginFile {
 }
 
 /// The folder of the saved login, according to the XDG Base Directory Specification.
-pub(crate) fn folder() -> Option<PathBuf> {
+pub(crate) fn config_folder() -> Option<PathBuf> {
     let set = |name| std::env::var_os(name).filter(|path| !path.is_empty());
     let config = set("XDG_CONFIG_HOME").map(PathBuf::from);
     let config = config.filter(|path| path.is_absolute());
@@ -63,7 +63,7 @@ pub(crate) fn folder() -> Option<PathBuf> {
 }
 
 /// The identifier of the certificate authority of the cluster that issued this API key.
-pub(crate) fn cluster_of(api_key: &str) -> Option<&str> {
+pub(crate) fn authority_id_in_key(api_key: &str) -> Option<&str> {
     let (_, authority) = api_key.strip_prefix("tnr_")?.split_once('_')?;
     Some(authority)
 }

@@ -2,12 +2,12 @@
 //! They are those of JSON, so a line of JSON keeps its exact meaning.
 
 use std::fmt::Write as _;
-use tenure_core::base::values::with_invisibility;
+use tenure_core::base::values::mark_invisible_chars;
 
 /// The text with escapes for all such characters, except those in `kept`.
 pub(crate) fn escape(text: &str, kept: &[char]) -> String {
     let mut shown = String::with_capacity(text.len());
-    for (letter, is_invisible) in with_invisibility(text) {
+    for (letter, is_invisible) in mark_invisible_chars(text) {
         match letter {
             _ if !is_invisible || kept.contains(&letter) => shown.push(letter),
             '\n' => shown.push_str("\\n"),

@@ -72,7 +72,7 @@ impl Exit {
     }
 
     /// A function for `map_err` that names the subject of an error, such as a file, before it.
-    pub(crate) fn about<E: fmt::Display>(
+    pub(crate) fn with_subject<E: fmt::Display>(
         code: Code,
         subject: impl fmt::Display,
     ) -> impl Fn(E) -> Self {
@@ -80,7 +80,7 @@ impl Exit {
     }
 
     /// Marks that the message contains the reason that a server gave.
-    pub(crate) const fn with_reason(mut self) -> Self {
+    pub(crate) const fn mark_has_reason(mut self) -> Self {
         self.has_reason = true;
         self
     }

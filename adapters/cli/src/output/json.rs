@@ -2,6 +2,6 @@
 
 use serde_json::Value;
 
-pub(crate) fn text(value: &Value) -> &str {
+pub(crate) fn str_or_empty(value: &Value) -> &str {
     value.as_str().unwrap_or_default()
 }

@@ -1,6 +1,9 @@
 //! Formats the state of a lock: as text, as a row of a table, and as JSON.
 
-use crate::output::print::{age, hex, joined, lock_name, mode, ordinal, shared, text, time};
+use crate::output::print::{
+    add_mode_to_json, format_duration, format_lock_name, format_mode, format_optional_duration,
+    format_ordinal, join_with, safe_text, to_hex,
+};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use tenure_client::{
@@ -10,26 +13,33 @@ use tenure_core::base::limits::HOLDERS_SHOWN_MAX;
 use tenure_core::protocol::key::KeyKind;
 
 /// The output of `show`.
-pub(crate) fn lines(view: &LockView) -> Vec<String> {
-    let name = lock_name(&view.key);
+pub(crate) fn format_lines(view: &LockView) -> Vec<String> {
+    let name = format_lock_name(&view.key);
     let state = match &*view.holders {
         [] if !view.delays.is_empty() => "closed by a lock delay".to_owned(),
         [] if has_idle_workers(view) => "workers wait for an item".to_owned(),
         [] if view.waiting > 0 => "no holder, but clients wait".to_owned(),
         [] => "free".to_owned(),
-        [one] => format!("{}   fence {}", taken(view), one.fence),
-        many => format!("{}   {} holders", taken(view), count(many)),
+        [one] => format!("{}   fence {}", format_mode_or_permits(view), one.fence),
+        many => format!(
+            "{}   {} holders",
+            format_mode_or_permits(view),
+            format_holder_count(many)
+        ),
     };
     let mut lines = vec![format!("{name}   {state}")];
     for holder in &view.holders {
         lines.push(holder_line(holder, view.holders.len() > 1));
-        lines.extend(others(&holder.others));
+        lines.extend(other_locks_line(&holder.others));
     }
     if view.holders.len() >= HOLDERS_SHOWN_MAX {
-        lines.push(only_some(HOLDERS_SHOWN_MAX));
+        lines.push(truncated_list_line(HOLDERS_SHOWN_MAX));
     }
     lines.extend(view.delays.iter().map(|lost| {
-        let (holder_name, left) = (text(&lost.holder), time(lost.delay_ms.unwrap_or_default()));
+        let (holder_name, left) = (
+            safe_text(&lost.holder),
+            format_duration(lost.delay_ms.unwrap_or_default()),
+        );
         format!(
             "  lost by   {holder_name}   fence {}   free in {left}",
             lost.fence
@@ -49,18 +59,18 @@ fn has_idle_workers(view: &LockView) -> bool {
 }
 
 /// The other locks of the same claim, which end with this one.
-pub(crate) fn others(others: &[Key]) -> Option<String> {
-    let names = joined(others.iter().map(lock_name), ", ");
+pub(crate) fn other_locks_line(others: &[Key]) -> Option<String> {
+    let names = join_with(others.iter().map(format_lock_name), ", ");
     (!others.is_empty())
         .then(|| format!("  with      {names}: one claim, whose locks end together"))
 }
 
 /// The line that says that a list is incomplete.
-pub(crate) fn only_some(shown: usize) -> String {
+pub(crate) fn truncated_list_line(shown: usize) -> String {
     format!("  and perhaps more: only {shown} are shown")
 }
 
-fn count(holders: &[HolderView]) -> String {
+fn format_holder_count(holders: &[HolderView]) -> String {
     match holders.len() {
         HOLDERS_SHOWN_MAX.. => format!("{HOLDERS_SHOWN_MAX} or more"),
         count => count.to_string(),
@@ -68,7 +78,7 @@ fn count(holders: &[HolderView]) -> String {
 }
 
 /// The mode in which a lock is held, or how many of its permits are taken.
-fn taken(view: &LockView) -> String {
+fn format_mode_or_permits(view: &LockView) -> String {
     let permits = view.holders.iter().filter_map(|holder| match holder.mode {
         Mode::Permits { n, capacity } => Some((u64::from(n), capacity)),
         _ => None,
@@ -78,22 +88,26 @@ fn taken(view: &LockView) -> String {
         return format!("{taken} of {capacity}");
     }
     let modes: BTreeSet<&str> = view.holders.iter().map(|held| held.mode.name()).collect();
-    joined(modes, "+")
+    join_with(modes, "+")
 }
 
 /// One of several holders is shown with its fence.
 fn holder_line(holder: &HolderView, is_one_of_many: bool) -> String {
-    let mut line = format!("  held by   {}", text(&holder.holder));
+    let mut line = format!("  held by   {}", safe_text(&holder.holder));
     let mut say = |words: String| line += &format!("   {words}");
     if is_one_of_many {
-        say(format!("{}   fence {}", mode(holder.mode), holder.fence));
+        say(format!(
+            "{}   fence {}",
+            format_mode(holder.mode),
+            holder.fence
+        ));
     }
-    say(format!("{} ago", time(holder.held_ms)));
+    say(format!("{} ago", format_duration(holder.held_ms)));
     if let Some(left) = holder.remaining_ms {
-        say(format!("{} left", time(left)));
+        say(format!("{} left", format_duration(left)));
     }
     if let Some(left) = holder.revoked_ms {
-        say(format!("revoked, ends in {}", time(left)));
+        say(format!("revoked, ends in {}", format_duration(left)));
     }
     if let Some(session) = holder.session {
         say(format!("session {}", session.to_hex()));
@@ -102,22 +116,25 @@ fn holder_line(holder: &HolderView, is_one_of_many: bool) -> String {
 }
 
 fn waiter_line((place, waiter): (u64, &WaiterView)) -> String {
-    let (holder_name, since) = (text(&waiter.holder), time(waiter.waiting_ms));
+    let (holder_name, since) = (
+        safe_text(&waiter.holder),
+        format_duration(waiter.waiting_ms),
+    );
     let priority = match waiter.priority {
         0 => String::new(),
         priority => format!("   priority {priority}"),
     };
-    let (place, ticket) = (ordinal(place), waiter.ticket);
+    let (place, ticket) = (format_ordinal(place), waiter.ticket);
     format!("  {place:<7}   {holder_name}   waiting {since}{priority}   ticket {ticket}")
 }
 
 /// The value, labels and taints of a lock, and its gate.
 fn metadata_lines(card: &MetadataView) -> impl Iterator<Item = String> {
-    let written = format!("  written   {}", text(&card.value));
+    let written = format!("  written   {}", safe_text(&card.value));
     let mut written = written.trim_end().to_owned();
     for (name, tags) in [("labels", &card.labels), ("taints", &card.taints)] {
         if !tags.is_empty() {
-            written += &format!("   {name} {}", text(tags.to_string()));
+            written += &format!("   {name} {}", safe_text(tags.to_string()));
         }
     }
     let written = (card.version > Version::default()).then_some(written);
@@ -126,27 +143,37 @@ fn metadata_lines(card: &MetadataView) -> impl Iterator<Item = String> {
 }
 
 /// A row of `ls`.
-pub(crate) fn row(view: &LockView) -> [String; 5] {
+pub(crate) fn to_row(view: &LockView) -> [String; 5] {
     let (held, left, holder_name) = match (&*view.holders, view.delays.first()) {
-        ([one], _) => (taken(view), one.remaining_ms, text(&one.holder)),
+        ([one], _) => (
+            format_mode_or_permits(view),
+            one.remaining_ms,
+            safe_text(&one.holder),
+        ),
         ([first, others @ ..], _) => {
-            let others = format!("{} and {} more", text(&first.holder), others.len());
-            (taken(view), first.remaining_ms, others)
+            let others = format!("{} and {} more", safe_text(&first.holder), others.len());
+            (format_mode_or_permits(view), first.remaining_ms, others)
         }
-        ([], Some(lost)) => ("delayed".to_owned(), lost.delay_ms, text(&lost.holder)),
+        ([], Some(lost)) => ("delayed".to_owned(), lost.delay_ms, safe_text(&lost.holder)),
         ([], None) if has_idle_workers(view) => ("no item".to_owned(), None, String::new()),
         ([], None) if view.waiting > 0 => ("reserved".to_owned(), None, String::new()),
         ([], None) => ("free".to_owned(), None, String::new()),
     };
-    let (name, waiting) = (lock_name(&view.key), view.waiting.to_string());
-    [name, held, age(left), waiting, holder_name]
+    let (name, waiting) = (format_lock_name(&view.key), view.waiting.to_string());
+    [
+        name,
+        held,
+        format_optional_duration(left),
+        waiting,
+        holder_name,
+    ]
 }
 
 /// The output of `show -o json` and `ls -o json`.
-pub(crate) fn json(view: &LockView) -> Value {
+pub(crate) fn to_json(view: &LockView) -> Value {
     let holder = |holder: &HolderView| {
         let value = json!({
-            "holder": crate::output::print::exact(&holder.holder),
+            "holder": crate::output::print::json_text(&holder.holder),
             "fence": holder.fence.get(),
             "session": holder.session.map(SessionId::to_hex),
             "held_ms": holder.held_ms,
@@ -154,30 +181,30 @@ pub(crate) fn json(view: &LockView) -> Value {
             "revoked_ms": holder.revoked_ms,
             "others": holder.others.iter().map(ToString::to_string).collect::<Vec<_>>(),
         });
-        shared(value, holder.mode)
+        add_mode_to_json(value, holder.mode)
     };
     let waiter = |waiter: &WaiterView| {
         let value = json!({
-            "holder": crate::output::print::exact(&waiter.holder),
+            "holder": crate::output::print::json_text(&waiter.holder),
             "ticket": waiter.ticket.to_string(),
             "waiting_ms": waiter.waiting_ms,
             "priority": waiter.priority,
         });
-        shared(value, waiter.mode)
+        add_mode_to_json(value, waiter.mode)
     };
     let lost = |lost: &Blocker| {
         let value = json!({
-            "holder": crate::output::print::exact(&lost.holder),
+            "holder": crate::output::print::json_text(&lost.holder),
             "fence": lost.fence.get(),
             "lock_delay_remaining_ms": lost.delay_ms,
         });
-        shared(value, lost.mode)
+        add_mode_to_json(value, lost.mode)
     };
     let card = |card: &MetadataView| {
         json!({
             "version": card.version.to_string(),
             "value": str::from_utf8(&card.value).ok(),
-            "value_hex": str::from_utf8(&card.value).is_err().then(|| hex(&card.value)),
+            "value_hex": str::from_utf8(&card.value).is_err().then(|| to_hex(&card.value)),
             "fence": card.fence.get(),
             "labels": card.labels.to_string(),
             "taints": card.taints.to_string(),

@@ -45,12 +45,12 @@ static IS_QUIET: AtomicBool = AtomicBool::new(false);
 /// # Errors
 ///
 /// The variable is invalid, or the system can start no thread for the log.
-pub(crate) fn begin(format: LogFormat, default: &str) -> Result<(), Exit> {
+pub(crate) fn init(format: LogFormat, default: &str) -> Result<(), Exit> {
     let said = std::env::var_os(filter::VARIABLE).unwrap_or_default();
     let filter = filter::parse(&said.to_string_lossy(), default);
     let filter = filter.map_err(Exit::usage)?;
-    stderr_writer::begin(left_out)?;
-    std::panic::set_hook(Box::new(panicked));
+    stderr_writer::start_thread(dropped_lines_message)?;
+    std::panic::set_hook(Box::new(on_panic));
     let log = tracing_subscriber::fmt()
         .with_env_filter(filter)
         // It would report errors by `eprintln!`, which panics if standard error is closed.
@@ -67,10 +67,10 @@ pub(crate) fn begin(format: LogFormat, default: &str) -> Result<(), Exit> {
 }
 
 /// The line that reports how many lines were dropped.
-fn left_out(count: u64) -> String {
+fn dropped_lines_message(count: u64) -> String {
     const MESSAGE: &str = "log lines were dropped: standard error did not accept them in time";
     if IS_JSON.load(Ordering::Relaxed) {
-        let line = own_line(Level::WARN, MESSAGE, "count", count);
+        let line = format_json_line(Level::WARN, MESSAGE, "count", count);
         return line.map_or_else(|_| String::new(), |line| line + "\n");
     }
     let mut line = String::new();
@@ -81,7 +81,7 @@ fn left_out(count: u64) -> String {
 
 /// Prints a panic as Rust does, but waits only briefly for a slow reader, so that the process can
 /// end.
-fn panicked(panic: &PanicHookInfo<'_>) {
+fn on_panic(panic: &PanicHookInfo<'_>) {
     let thread = std::thread::current();
     let name = thread.name().unwrap_or("<unnamed>");
     let trace = Backtrace::capture();
@@ -89,7 +89,7 @@ fn panicked(panic: &PanicHookInfo<'_>) {
         BacktraceStatus::Captured => format!("stack backtrace:\n{trace}"),
         _ => String::new(),
     };
-    say(&format!("\nthread '{name}' {panic}\n{trace}"));
+    write_stderr(&format!("\nthread '{name}' {panic}\n{trace}"));
     stderr_writer::flush();
 }
 
@@ -99,29 +99,28 @@ fn panicked(panic: &PanicHookInfo<'_>) {
 /// # Errors
 ///
 /// The system can start no thread.
-pub(crate) fn begin_notices(is_quiet: bool) -> io::Result<()> {
-    be_quiet(is_quiet);
-    stderr_writer::begin(|count| {
+pub(crate) fn start_notice_thread(is_quiet: bool) -> io::Result<()> {
+    set_quiet(is_quiet);
+    stderr_writer::start_thread(|count| {
         format!("tenure: {count} lines were dropped: standard error did not accept them\n")
     })
 }
 
-/// Switches notices off or on.
-pub(crate) fn be_quiet(is_quiet: bool) {
+pub(crate) fn set_quiet(is_quiet: bool) {
     IS_QUIET.store(is_quiet, Ordering::Relaxed);
 }
 
 /// Prints a message for people to standard error.
-pub(crate) fn notice(text: fmt::Arguments<'_>) {
+pub(crate) fn print_notice(text: fmt::Arguments<'_>) {
     if !IS_QUIET.load(Ordering::Relaxed) {
-        say(&format!("{text}\n"));
+        write_stderr(&format!("{text}\n"));
     }
 }
 
-fn say(lines: &str) {
+fn write_stderr(lines: &str) {
     // Other lines are results, which may begin with a user's text.
     let lines = match lines.starts_with("tenure: ") {
-        true => escape(&suggested_commands::complete(lines), &['\n']),
+        true => escape(&suggested_commands::complete_commands(lines), &['\n']),
         false => escape(lines, &['\n']),
     };
     // If standard error is closed, the message is lost.
@@ -129,7 +128,7 @@ fn say(lines: &str) {
 }
 
 /// Adds the number of this server to all further lines.
-pub(crate) fn name(server: NodeId) {
+pub(crate) fn set_server_id(server: NodeId) {
     SERVER.store(server.get(), Ordering::Relaxed);
 }
 
@@ -137,23 +136,28 @@ pub(crate) fn name(server: NodeId) {
 /// it is the most important line.
 pub(crate) fn log_exit(exit: &Exit) {
     let code = u64::from(exit.code as u8);
-    let json = || own_line(Level::ERROR, &exit.message, "exit_code", code);
+    let json = || format_json_line(Level::ERROR, &exit.message, "exit_code", code);
     match IS_JSON.load(Ordering::Relaxed).then(json) {
-        Some(Ok(line)) => say(&format!("{line}\n")),
-        Some(Err(_)) | None => say(&format!("tenure: {exit}\n")),
+        Some(Ok(line)) => write_stderr(&format!("{line}\n")),
+        Some(Err(_)) | None => write_stderr(&format!("tenure: {exit}\n")),
     }
     stderr_writer::flush();
 }
 
 /// A message of this module with one field, as JSON.
-fn own_line(level: Level, message: &str, field: &str, value: u64) -> Result<String, fmt::Error> {
+fn format_json_line(
+    level: Level,
+    message: &str,
+    field: &str,
+    value: u64,
+) -> Result<String, fmt::Error> {
     let mut line = JsonLine::new(level, module_path!())?;
     line.message = message.to_owned();
     line.fields.insert(field.to_owned(), value.into());
-    line.json()
+    line.to_json()
 }
 
-fn server() -> Option<u64> {
+fn server_id() -> Option<u64> {
     Some(SERVER.load(Ordering::Relaxed)).filter(|server| *server != 0)
 }
 
@@ -163,7 +167,7 @@ struct LinePrefix;
 impl FormatTime for LinePrefix {
     fn format_time(&self, to: &mut Writer<'_>) -> fmt::Result {
         SystemTime.format_time(to)?;
-        server().map_or(Ok(()), |server| write!(to, " server={server}"))
+        server_id().map_or(Ok(()), |server| write!(to, " server={server}"))
     }
 }
 
@@ -197,7 +201,7 @@ where
         let about = event.metadata();
         let mut line = JsonLine::new(*about.level(), about.target())?;
         event.record(&mut line);
-        writeln!(to, "{}", line.json()?)
+        writeln!(to, "{}", line.to_json()?)
     }
 }
 
@@ -209,18 +213,18 @@ impl<'a> JsonLine<'a> {
         Ok(Self {
             time,
             level: level.as_str().to_lowercase(),
-            server: server(),
+            server: server_id(),
             message: String::new(),
             target,
             fields: Map::new(),
         })
     }
 
-    fn json(&self) -> Result<String, fmt::Error> {
+    fn to_json(&self) -> Result<String, fmt::Error> {
         serde_json::to_string(self).map_err(|_| fmt::Error)
     }
 
-    fn field(&mut self, field: &Field, value: impl Into<Value>) {
+    fn add_field(&mut self, field: &Field, value: impl Into<Value>) {
         self.fields.insert(field.name().to_owned(), value.into());
     }
 }
@@ -231,27 +235,27 @@ impl Visit for JsonLine<'_> {
         if field.name() == "message" {
             self.message = text;
         } else {
-            self.field(field, text);
+            self.add_field(field, text);
         }
     }
 
     fn record_str(&mut self, field: &Field, value: &str) {
-        self.field(field, value);
+        self.add_field(field, value);
     }
 
     fn record_u64(&mut self, field: &Field, value: u64) {
-        self.field(field, value);
+        self.add_field(field, value);
     }
 
     fn record_i64(&mut self, field: &Field, value: i64) {
-        self.field(field, value);
+        self.add_field(field, value);
     }
 
     fn record_f64(&mut self, field: &Field, value: f64) {
-        self.field(field, value);
+        self.add_field(field, value);
     }
 
     fn record_bool(&mut self, field: &Field, value: bool) {
-        self.field(field, value);
+        self.add_field(field, value);
     }
 }

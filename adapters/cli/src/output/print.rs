@@ -22,43 +22,55 @@ const BROKEN_PIPE: i32 = 141;
 
 /// Prints a grant with its token. In a pipe, standard output gets only the token, and standard
 /// error the rest.
-pub(crate) fn grant(grant: &Grant, token: &TokenText, output: OutputFormat) -> Result<(), Exit> {
+pub(crate) fn print_grant(
+    grant: &Grant,
+    token: &TokenText,
+    output: OutputFormat,
+) -> Result<(), Exit> {
     let (fence, ttl, name) = (grant.fence, grant.remaining_ms, grant.key());
     if output == OutputFormat::Json {
-        return line(json!({
+        return print_line(json!({
             "lock": name.to_string(),
             "token": token.to_string(),
             "fence": fence.get(),
             "ttl_ms": ttl,
-            "holder": exact(&grant.holder),
+            "holder": json_text(&grant.holder),
             "all": parts_json(&grant.parts),
         }));
     }
-    let mode = mode(grant.parts.first().mode);
-    let ends = ttl.map_or_else(String::new, |ttl| format!("   for {}", time(ttl)));
-    let first = format!("{}   {mode}   fence {fence}{ends}", lock_name(name));
-    let said = std::iter::once(first).chain(others(&grant.parts));
+    let mode = format_mode(grant.parts.first().mode);
+    let ends = ttl.map_or_else(String::new, |ttl| {
+        format!("   for {}", format_duration(ttl))
+    });
+    let first = format!("{}   {mode}   fence {fence}{ends}", format_lock_name(name));
+    let said = std::iter::once(first).chain(other_lock_names(&grant.parts));
     if std::io::stdout().is_terminal() {
-        return lines(said.chain([format!("  token   {token}")]));
+        return print_lines(said.chain([format!("  token   {token}")]));
     }
     // This allows `T=$(tenure acquire …)`.
     said.for_each(|text| eprintln!("{text}"));
-    line(token)
+    print_line(token)
 }
 
 /// The locks of a claim besides the first one, which names it.
-fn others(parts: &LockSet) -> impl Iterator<Item = String> {
+fn other_lock_names(parts: &LockSet) -> impl Iterator<Item = String> {
     let others = parts.iter().skip(1);
-    others.map(|part| format!("  and     {}   {}", lock_name(&part.key), mode(part.mode)))
+    others.map(|part| {
+        format!(
+            "  and     {}   {}",
+            format_lock_name(&part.key),
+            format_mode(part.mode)
+        )
+    })
 }
 
 fn parts_json(parts: &LockSet) -> Vec<Value> {
-    let part = |part: &Part| shared(json!({ "lock": part.key.to_string() }), part.mode);
+    let part = |part: &Part| add_mode_to_json(json!({ "lock": part.key.to_string() }), part.mode);
     parts.iter().map(part).collect()
 }
 
 /// Adds the mode of a lock.
-pub(crate) fn shared(mut value: Value, mode: Mode) -> Value {
+pub(crate) fn add_mode_to_json(mut value: Value, mode: Mode) -> Value {
     value["mode"] = mode.name().into();
     if let Mode::Permits { n, capacity } = mode {
         value["permits"] = n.into();
@@ -68,11 +80,15 @@ pub(crate) fn shared(mut value: Value, mode: Mode) -> Value {
 }
 
 /// Prints a renewed lease.
-pub(crate) fn renewed(name: &Key, renewal: &Renewal, output: OutputFormat) -> Result<(), Exit> {
-    let (renewed, remaining_ms) = (renewal.renewed, renewal.remaining.map(millis));
-    let (ttl_ms, revoked_ms) = (millis(renewed.ttl), renewed.revoked.map(millis));
+pub(crate) fn print_renewal(
+    name: &Key,
+    renewal: &Renewal,
+    output: OutputFormat,
+) -> Result<(), Exit> {
+    let (renewed, remaining_ms) = (renewal.renewed, renewal.remaining.map(to_millis));
+    let (ttl_ms, revoked_ms) = (to_millis(renewed.ttl), renewed.revoked.map(to_millis));
     if output == OutputFormat::Json {
-        return line(json!({
+        return print_line(json!({
             "lock": name.to_string(),
             "ttl_ms": ttl_ms,
             "revoked_ms": revoked_ms,
@@ -80,33 +96,41 @@ pub(crate) fn renewed(name: &Key, renewal: &Renewal, output: OutputFormat) -> Re
             "remaining_ms": remaining_ms,
         }));
     }
-    line(format!("{}   for {}", lock_name(name), time(ttl_ms)))?;
+    print_line(format!(
+        "{}   for {}",
+        format_lock_name(name),
+        format_duration(ttl_ms)
+    ))?;
     if let Some((left, number)) = remaining_ms.zip(renewal.number) {
-        let (left, ttl) = (time(left), format!("--ttl {ttl_ms}ms"));
-        line(format!(
+        let (left, ttl) = (format_duration(left), format!("--ttl {ttl_ms}ms"));
+        print_line(format!(
             "  it still expires in {left}, as promised before; to shorten that, renew with {ttl} --follows {number}"
         ))?;
     }
     let revoked = |left| format!("  revoked: it ends in {left}, and renewals do not extend it");
-    lines(revoked_ms.map(at_most).map(revoked))
+    print_lines(revoked_ms.map(format_rounded_up).map(revoked))
 }
 
 /// Prints a grant after its modes were changed.
-pub(crate) fn converted(parts: &LockSet, fence: Fence, output: OutputFormat) -> Result<(), Exit> {
+pub(crate) fn print_conversion(
+    parts: &LockSet,
+    fence: Fence,
+    output: OutputFormat,
+) -> Result<(), Exit> {
     let first = parts.first();
     if output == OutputFormat::Json {
-        return line(json!({
+        return print_line(json!({
             "lock": first.key.to_string(),
             "fence": fence.get(),
             "all": parts_json(parts),
         }));
     }
-    let mode = mode(first.mode);
-    line(format!(
+    let mode = format_mode(first.mode);
+    print_line(format!(
         "{}   {mode}   fence {fence}",
-        lock_name(&first.key)
+        format_lock_name(&first.key)
     ))?;
-    lines(others(parts))
+    print_lines(other_lock_names(parts))
 }
 
 /// Warns people that an answer may be outdated. Programs do not read standard error.
@@ -123,7 +147,7 @@ pub(crate) fn warn_of_stale() {
 
 /// Prints the dry run of a request. If it would be refused, the command fails as if it had been.
 /// `limits` is a further field of the JSON.
-pub(crate) fn explained(
+pub(crate) fn print_explanation(
     explained: &Explained,
     limits: Option<Value>,
     output: OutputFormat,
@@ -145,18 +169,21 @@ pub(crate) fn explained(
         if let Some(limits) = limits {
             json["limits"] = limits;
         }
-        line(json)?;
+        print_line(json)?;
     }
     if let Some(no) = no {
-        let why = format!("it would be refused: {}{}", no.text, holders(by));
+        let why = format!("it would be refused: {}{}", no.text, format_holders(by));
         return Err(Exit::refused(why));
     }
     if output == OutputFormat::Json {
         return Ok(());
     }
-    line(match explained {
+    print_line(match explained {
         Explained::Get(parts) => {
-            let names = joined(parts.iter().map(|part| lock_name(&part.key)), " and ");
+            let names = join_with(
+                parts.iter().map(|part| format_lock_name(&part.key)),
+                " and ",
+            );
             format!("The claim would get {names} at once.")
         }
         Explained::Do { ends } if ends.is_empty() => {
@@ -164,94 +191,93 @@ pub(crate) fn explained(
         }
         Explained::Do { .. } => "The request would succeed, and end this grant:".to_owned(),
         Explained::Wait { position, .. } => {
-            let place = ordinal(*position);
+            let place = format_ordinal(*position);
             format!("The claim would wait, as the {place} in the queue.")
         }
         Explained::Fail(no) => no.text.clone(),
     })?;
     for holder in by {
-        let (holder_name, fence) = (text(&holder.holder), holder.fence);
-        line(format!("  held by   {holder_name}   fence {fence}"))?;
+        let (holder_name, fence) = (safe_text(&holder.holder), holder.fence);
+        print_line(format!("  held by   {holder_name}   fence {fence}"))?;
     }
-    lines((by.len() >= BLOCKERS_SHOWN_MAX).then(|| lock_view::only_some(by.len())))
+    print_lines((by.len() >= BLOCKERS_SHOWN_MAX).then(|| lock_view::truncated_list_line(by.len())))
 }
 
 pub(crate) fn holder_json(by: &Blocker) -> Value {
-    json!({ "holder": exact(&by.holder), "fence": by.fence.get() })
+    json!({ "holder": json_text(&by.holder), "fence": by.fence.get() })
 }
 
 /// Prints a grant that was taken from its holder, or that was revoked and ends after `after_ms`.
 /// `others` are the other locks of its claim.
-pub(crate) fn forced(
+pub(crate) fn print_forced_grant(
     name: &Key,
     others: &[Key],
     forced: &Forced,
     after_ms: Option<u64>,
     output: OutputFormat,
 ) -> Result<(), Exit> {
-    let (holder, fence) = (text(&forced.holder), forced.fence);
-    let remaining_ms = forced.remaining.map(millis);
+    let (holder, fence) = (safe_text(&forced.holder), forced.fence);
+    let remaining_ms = forced.remaining.map(to_millis);
     if output == OutputFormat::Json {
-        return line(json!({
+        return print_line(json!({
             "lock": name.to_string(),
             "fence": fence.get(),
             "hard": forced.hard,
-            "holder": exact(&forced.holder),
+            "holder": json_text(&forced.holder),
             "remaining_ms": remaining_ms,
             "others": others.iter().map(ToString::to_string).collect::<Vec<_>>(),
         }));
     }
     let how = if forced.hard { "taken" } else { "revoked" };
-    let name = lock_name(name);
-    line(format!("{name}   {how} from {holder}   fence {fence}"))?;
-    lines(lock_view::others(others))?;
+    let name = format_lock_name(name);
+    print_line(format!("{name}   {how} from {holder}   fence {fence}"))?;
+    print_lines(lock_view::other_locks_line(others))?;
     if !forced.hard {
         let left = remaining_ms.unwrap_or_default();
         let why = match left > after_ms.unwrap_or_default() {
             true => " (its current lease lasts that long)",
             false => "",
         };
-        let left = at_most(left);
-        return line(format!(
+        let left = format_rounded_up(left);
+        return print_line(format!(
             "  it ends in {left}, or when its holder releases it{why}"
         ));
     }
-    let until = remaining_ms.map(|left| format!("for up to {}", at_most(left)));
+    let until = remaining_ms.map(|left| format!("for up to {}", format_rounded_up(left)));
     let until = until.as_deref().unwrap_or("forever");
-    line(format!(
+    print_line(format!(
         "  this client may still rely on the lock {until}: only a system that checks fencing tokens refuses its writes"
     ))
 }
 
 /// Prints a session that was ended.
-pub(crate) fn killed(killed: &Killed, output: OutputFormat) -> Result<(), Exit> {
-    let (session, client) = (killed.session.to_hex(), text(&killed.identifier));
-    let remaining_ms = millis(killed.remaining);
+pub(crate) fn print_killed_session(killed: &Killed, output: OutputFormat) -> Result<(), Exit> {
+    let (session, client) = (killed.session.to_hex(), safe_text(&killed.identifier));
+    let remaining_ms = to_millis(killed.remaining);
     if output == OutputFormat::Json {
-        return line(json!({
+        return print_line(json!({
             "session": session,
             "hard": true,
-            "identifier": exact(&killed.identifier),
+            "identifier": json_text(&killed.identifier),
             "remaining_ms": remaining_ms,
         }));
     }
-    line(format!("session {session}   ended   {client}").trim_end())?;
-    line(format!(
+    print_line(format!("session {session}   ended   {client}").trim_end())?;
+    print_line(format!(
         "  its client may still rely on its locks for up to {}: only a system that checks fencing tokens refuses its writes",
-        at_most(remaining_ms)
+        format_rounded_up(remaining_ms)
     ))
 }
 
-pub(crate) fn millis(duration: Duration) -> u64 {
+pub(crate) fn to_millis(duration: Duration) -> u64 {
     u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
 }
 
-/// Bytes as hex digits.
-pub(crate) fn hex(bytes: &[u8]) -> String {
+pub(crate) fn to_hex(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
-pub(crate) fn mode(mode: Mode) -> String {
+pub(crate) fn format_mode(mode: Mode) -> String {
     if let Mode::Permits { n, capacity } = mode {
         return format!("{n} of {capacity}");
     }
@@ -259,40 +285,40 @@ pub(crate) fn mode(mode: Mode) -> String {
 }
 
 /// A user's text for people to read: it cannot move the cursor, forge a line or hide a character.
-pub(crate) fn text(bytes: impl AsRef<[u8]>) -> String {
-    escape(&exact(&bytes), &[])
+pub(crate) fn safe_text(bytes: impl AsRef<[u8]>) -> String {
+    escape(&json_text(&bytes), &[])
 }
 
 /// A user's text for JSON.
-pub(crate) fn exact(bytes: &impl AsRef<[u8]>) -> Cow<'_, str> {
+pub(crate) fn json_text(bytes: &impl AsRef<[u8]>) -> Cow<'_, str> {
     String::from_utf8_lossy(bytes.as_ref())
 }
 
 /// Output with escapes for the invisible characters that names of locks and JSON may contain. The
 /// line ends, tabs and colours of this program stay.
-pub(crate) fn escaped(text: &str) -> String {
+pub(crate) fn escape_invisible(text: &str) -> String {
     escape(text, &['\n', '\t', '\u{1b}'])
 }
 
-/// A text of an answer, made safe by [`text`].
-pub(crate) fn word(value: &Value) -> String {
-    text(value.as_str().unwrap_or_default())
+/// A text of an answer, made safe by [`safe_text`].
+pub(crate) fn safe_json_text(value: &Value) -> String {
+    safe_text(value.as_str().unwrap_or_default())
 }
 
 /// The elements of a list in an answer. Empty if the value is no list.
-pub(crate) fn list(value: &Value) -> &[Value] {
+pub(crate) fn array_or_empty(value: &Value) -> &[Value] {
     value.as_array().map_or(&[], Vec::as_slice)
 }
 
 /// The reason for an event, after the operator who caused it, if there is one.
-pub(crate) fn cause(cause: &Cause) -> String {
+pub(crate) fn format_cause(cause: &Cause) -> String {
     let parts = [&cause.by, &cause.reason].into_iter();
-    joined(parts.filter(|part| !part.is_empty()).map(text), ": ")
+    join_with(parts.filter(|part| !part.is_empty()).map(safe_text), ": ")
 }
 
 /// The name of a lock for people to read and to paste into a command. With an invisible character
 /// it is in quotes, since only there an escape is read.
-pub(crate) fn lock_name(key: &Key) -> String {
+pub(crate) fn format_lock_name(key: &Key) -> String {
     let name = key.to_string();
     match has_invisible(&name) {
         true => key.in_quotes(),
@@ -300,18 +326,18 @@ pub(crate) fn lock_name(key: &Key) -> String {
     }
 }
 
-/// The name of a lock in an answer over HTTP, as [`lock_name`] shows it.
-pub(crate) fn lock_word(value: &Value) -> String {
+/// The name of a lock in an answer over HTTP, as [`format_lock_name`] shows it.
+pub(crate) fn format_json_lock_name(value: &Value) -> String {
     let key = Key::from_text(value.as_str().unwrap_or_default());
-    key.map_or_else(|_| word(value), |key| lock_name(&key))
+    key.map_or_else(|_| safe_json_text(value), |key| format_lock_name(&key))
 }
 
 /// A duration in milliseconds, or `-` if there is none.
-pub(crate) fn age(millis: Option<u64>) -> String {
-    millis.map_or_else(|| "-".to_owned(), time)
+pub(crate) fn format_optional_duration(millis: Option<u64>) -> String {
+    millis.map_or_else(|| "-".to_owned(), format_duration)
 }
 
-pub(crate) fn time(millis: u64) -> String {
+pub(crate) fn format_duration(millis: u64) -> String {
     let seconds = Duration::from_millis(millis).as_secs();
     match seconds {
         0 => format!("{millis} ms"),
@@ -323,7 +349,7 @@ pub(crate) fn time(millis: u64) -> String {
 }
 
 /// An upper limit for a duration. It is rounded up, so that an operator waits long enough.
-pub(crate) fn at_most(millis: u64) -> String {
+pub(crate) fn format_rounded_up(millis: u64) -> String {
     let unit = match millis {
         0..1_000 => 1,
         1_000..120_000 => 1_000,
@@ -331,10 +357,10 @@ pub(crate) fn at_most(millis: u64) -> String {
         7_200_000..345_600_000 => 3_600_000,
         _ => 86_400_000,
     };
-    time(millis.next_multiple_of(unit))
+    format_duration(millis.next_multiple_of(unit))
 }
 
-pub(crate) fn ordinal(place: u64) -> String {
+pub(crate) fn format_ordinal(place: u64) -> String {
     let ending = match (place % 10, place % 100) {
         (_, 11..=13) => "th",
         (1, _) => "st",
@@ -347,37 +373,37 @@ pub(crate) fn ordinal(place: u64) -> String {
 
 /// Prints one line. If the reader has closed the pipe (`tenure ls | head`), the command ends like
 /// other programs do.
-pub(crate) fn line(text: impl Display) -> Result<(), Exit> {
+pub(crate) fn print_line(text: impl Display) -> Result<(), Exit> {
     // Standard output gets the text in one piece, which saves system calls.
-    let text = escaped(&text.to_string());
+    let text = escape_invisible(&text.to_string());
     match writeln!(std::io::stdout(), "{text}") {
         Err(error) if error.kind() == ErrorKind::BrokenPipe => std::process::exit(BROKEN_PIPE),
-        printed => printed.map_err(Exit::about(Code::System, "standard output")),
+        printed => printed.map_err(Exit::with_subject(Code::System, "standard output")),
     }
 }
 
 /// Prints each of these as a line.
-pub(crate) fn lines(all: impl IntoIterator<Item: Display>) -> Result<(), Exit> {
-    all.into_iter().try_for_each(line)
+pub(crate) fn print_lines(all: impl IntoIterator<Item: Display>) -> Result<(), Exit> {
+    all.into_iter().try_for_each(print_line)
 }
 
 /// All of these, with the separator between them.
-pub(crate) fn joined(all: impl IntoIterator<Item: Display>, separator: &str) -> String {
+pub(crate) fn join_with(all: impl IntoIterator<Item: Display>, separator: &str) -> String {
     let all: Vec<String> = all.into_iter().map(|one| one.to_string()).collect();
     all.join(separator)
 }
 
 /// The end of a message that lists the holders.
-pub(crate) fn holders(by: &[Blocker]) -> String {
+pub(crate) fn format_holders(by: &[Blocker]) -> String {
     let each = by.iter().map(|by| {
-        let held = format!("{} under fence {}", text(&by.holder), by.fence);
+        let held = format!("{} under fence {}", safe_text(&by.holder), by.fence);
         match by.delay_ms {
-            Some(left) => format!("{held}, lost, free in {}", at_most(left)),
+            Some(left) => format!("{held}, lost, free in {}", format_rounded_up(left)),
             None => held,
         }
     });
     let more = (by.len() == BLOCKERS_SHOWN_MAX).then(|| "perhaps others".to_owned());
-    match joined(each.chain(more), ", ") {
+    match join_with(each.chain(more), ", ") {
         none if none.is_empty() => none,
         holders => format!(": {holders}"),
     }
@@ -392,27 +418,29 @@ pub(crate) enum OutputFormat {
 
 #[cfg(test)]
 mod tests {
-    use super::{at_most, ordinal, text, time};
+    use super::{format_duration, format_ordinal, format_rounded_up, safe_text};
 
     #[test]
     fn untrusted_text_is_printed_without_control_characters() {
-        assert_eq!(text(b"bob\x1b[2J\nroot"), r"bob\u001b[2J\nroot");
+        assert_eq!(safe_text(b"bob\x1b[2J\nroot"), r"bob\u001b[2J\nroot");
     }
 
     #[test]
     fn times_and_positions_are_printed_for_people() {
-        let times: Vec<String> = [7, 1000, 119_999, 120_000, 7_200_000].map(time).into();
+        let times: Vec<String> = [7, 1000, 119_999, 120_000, 7_200_000]
+            .map(format_duration)
+            .into();
         assert_eq!(times, ["7 ms", "1 s", "119 s", "2 min", "2 h"]);
         let bounds: Vec<String> = [7, 1_001, 119_999, 120_001, 299_999, 7_200_001]
-            .map(at_most)
+            .map(format_rounded_up)
             .into();
         assert_eq!(bounds, ["7 ms", "2 s", "2 min", "3 min", "5 min", "3 h"]);
         let almost_a_year = 365 * 86_400_000 - 1;
         assert_eq!(
-            [time, at_most].map(|it| it(almost_a_year)),
+            [format_duration, format_rounded_up].map(|it| it(almost_a_year)),
             ["364 d", "365 d"]
         );
-        let places: Vec<String> = [1, 2, 3, 4, 11, 12, 13, 21, 112].map(ordinal).into();
+        let places: Vec<String> = [1, 2, 3, 4, 11, 12, 13, 21, 112].map(format_ordinal).into();
         let wanted = [
             "1st", "2nd", "3rd", "4th", "11th", "12th", "13th", "21st", "112th",
         ];

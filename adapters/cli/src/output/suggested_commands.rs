@@ -4,7 +4,7 @@
 //! environment and the saved login, but not the flags. A message marks a command by backquotes, or
 //! puts it after a colon.
 
-use crate::output::print::joined;
+use crate::output::print::join_with;
 use clap::{Arg, Command};
 use std::ffi::OsString;
 use std::sync::OnceLock;
@@ -31,25 +31,25 @@ struct Invocation {
 static INVOCATION: OnceLock<Invocation> = OnceLock::new();
 
 /// Stores the flags in the arguments of this process.
-pub(crate) fn remember(arguments: &[OsString], parser: fn() -> Command) {
+pub(crate) fn remember_flags(arguments: &[OsString], parser: fn() -> Command) {
     let flags = inherited_flags(arguments);
     INVOCATION.get_or_init(|| Invocation { flags, parser });
 }
 
 /// Adds the user's flags to the commands in a message, and lets no error code follow a command.
-pub(crate) fn complete(message: &str) -> String {
+pub(crate) fn complete_commands(message: &str) -> String {
     let lines = message.split('\n');
-    let lines = lines.map(|line| with_code_before_command(line).unwrap_or_else(|| line.to_owned()));
-    let message = joined(lines, "\n");
+    let lines = lines.map(|line| move_code_before_command(line).unwrap_or_else(|| line.to_owned()));
+    let message = join_with(lines, "\n");
     match INVOCATION.get() {
-        Some(invocation) => with_flags(&message, invocation),
+        Some(invocation) => add_flags(&message, invocation),
         None => message,
     }
 }
 
 /// A refusal ends with its code in parentheses. If that follows a command, this moves it before the
 /// clause with the command, so that the user can copy the rest of the line.
-fn with_code_before_command(line: &str) -> Option<String> {
+fn move_code_before_command(line: &str) -> Option<String> {
     let (text, code) = line.strip_suffix(')')?.rsplit_once(" (")?;
     codes::ALL.iter().find(|known| known.name == code)?;
     let is_last_command =
@@ -61,17 +61,19 @@ fn with_code_before_command(line: &str) -> Option<String> {
 }
 
 /// The advice for a request in a zone that does not exist.
-pub(crate) fn for_unknown_zone() -> String {
-    let flag = given().iter().find(|(name, _)| *name == "--zone");
+pub(crate) fn unknown_zone_advice() -> String {
+    let flag = remembered_flags()
+        .iter()
+        .find(|(name, _)| *name == "--zone");
     let zone = flag.map(|(_, zone)| zone.clone());
     let zone = zone.or_else(|| std::env::var("TENURE_ZONE").ok());
-    let zone = crate::output::print::text(&*shell_quote::word(zone.unwrap_or_default()));
+    let zone = crate::output::print::safe_text(&*shell_quote::quote(zone.unwrap_or_default()));
     format!(
         "`tenure zone ls` lists the zones, and `tenure zone {zone} locks=none` creates this one"
     )
 }
 
-fn given() -> &'static [Flag] {
+fn remembered_flags() -> &'static [Flag] {
     INVOCATION.get().map_or(&[], |invocation| &invocation.flags)
 }
 
@@ -91,7 +93,7 @@ fn inherited_flags(arguments: &[OsString]) -> Vec<Flag> {
     flags
 }
 
-fn with_flags(message: &str, invocation: &Invocation) -> String {
+fn add_flags(message: &str, invocation: &Invocation) -> String {
     let (mut done, mut rest) = (String::new(), message);
     while let Some(at) = rest.find(PROGRAM).filter(|_| !invocation.flags.is_empty()) {
         done += &rest[..at];
@@ -149,13 +151,13 @@ fn missing_flags(outline: &str, Invocation { flags, parser }: &Invocation) -> St
             && !arguments.contains(flag)
             && !(is_cluster_wide && *flag == "--zone")
     };
-    let written = |(flag, value): &Flag| format!(" {flag} {}", shell_quote::word(value));
+    let written = |(flag, value): &Flag| format!(" {flag} {}", shell_quote::quote(value));
     flags.iter().filter(is_missing).map(written).collect()
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{Invocation, complete, inherited_flags, with_flags};
+    use super::{Invocation, add_flags, complete_commands, inherited_flags};
     use crate::commands::Cli;
     use clap::CommandFactory as _;
 
@@ -170,12 +172,12 @@ mod tests {
         ] {
             let message = marked.replace('C', "") + " (forbidden)\n";
             assert_eq!(
-                complete(&message),
+                complete_commands(&message),
                 marked.replace('C', " (forbidden)") + "\n"
             );
         }
         let remark = "tenure: run: tenure doctor (as root)";
-        assert_eq!(complete(remark), remark);
+        assert_eq!(complete_commands(remark), remark);
     }
 
     #[test]
@@ -200,7 +202,7 @@ mod tests {
             let message = marked.replace(['R', 'Z'], "");
             let expected = marked.replace('R', " --root 'my d'");
             let expected = expected.replace('Z', " --zone z");
-            assert_eq!(with_flags(&message, &invocation), expected);
+            assert_eq!(add_flags(&message, &invocation), expected);
         }
     }
 }

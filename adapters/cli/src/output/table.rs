@@ -1,7 +1,7 @@
 //! Tables with aligned columns, cut at the width of the terminal.
 
 use crate::output::exit::Exit;
-use crate::output::print::{escaped, joined, lines};
+use crate::output::print::{escape_invisible, join_with, print_lines};
 use crossterm::style::Stylize as _;
 use rustix::termios::tcgetwinsize;
 use std::io::IsTerminal as _;
@@ -23,11 +23,11 @@ pub(crate) struct TablePrinter<const N: usize> {
 
 impl<const N: usize> TablePrinter<N> {
     pub(crate) fn new(head: [&'static str; N]) -> Self {
-        Self::within(head, columns())
+        Self::with_max_width(head, terminal_width())
     }
 
     /// A table for a screen of this width, or without a limit.
-    pub(crate) fn within(head: [&'static str; N], ends_at: Option<usize>) -> Self {
+    pub(crate) fn with_max_width(head: [&'static str; N], ends_at: Option<usize>) -> Self {
         Self {
             widths: head.map(str::width),
             head: Some(head),
@@ -36,14 +36,17 @@ impl<const N: usize> TablePrinter<N> {
     }
 
     /// Prints a page. The header comes before the first page, even if that is empty.
-    pub(crate) fn page(&mut self, rows: impl IntoIterator<Item = [String; N]>) -> Result<(), Exit> {
-        lines(self.rows(&Vec::from_iter(rows)))
+    pub(crate) fn print_page(
+        &mut self,
+        rows: impl IntoIterator<Item = [String; N]>,
+    ) -> Result<(), Exit> {
+        print_lines(self.format_rows(&Vec::from_iter(rows)))
     }
 
-    pub(crate) fn rows(&mut self, rows: &[[String; N]]) -> Vec<String> {
+    pub(crate) fn format_rows(&mut self, rows: &[[String; N]]) -> Vec<String> {
         let widest = self.ends_at.map_or(COLUMN_MAX, |width| width / 2);
         // Escapes are wider than the characters that they stand for.
-        let visible = |row: &[String; N]| row.each_ref().map(|cell| escaped(cell));
+        let visible = |row: &[String; N]| row.each_ref().map(|cell| escape_invisible(cell));
         let rows = Vec::from_iter(rows.iter().map(visible));
         for row in &rows {
             for (width, cell) in self.widths.iter_mut().zip(row) {
@@ -52,37 +55,36 @@ impl<const N: usize> TablePrinter<N> {
         }
         let head = self.head.take().map(|head| head.map(str::to_owned));
         let all = head.iter().chain(&rows);
-        all.map(|row| self.row(row)).collect()
+        all.map(|row| self.format_row(row)).collect()
     }
 
-    fn row(&self, row: &[String; N]) -> String {
+    fn format_row(&self, row: &[String; N]) -> String {
         let cells = self.widths.iter().zip(row);
         let cells = cells.map(|(width, cell)| match self.ends_at {
-            Some(_) => padded(&cut(cell, *width), *width),
-            None => padded(cell, *width),
+            Some(_) => pad_to_width(&truncate_to_width(cell, *width), *width),
+            None => pad_to_width(cell, *width),
         });
-        let text = joined(cells, "  ");
+        let text = join_with(cells, "  ");
         let text = text.trim_end();
         self.ends_at
-            .map_or_else(|| text.to_owned(), |width| cut(text, width))
+            .map_or_else(|| text.to_owned(), |width| truncate_to_width(text, width))
     }
 }
 
 /// The width of the terminal, if standard output is one.
-fn columns() -> Option<usize> {
+fn terminal_width() -> Option<usize> {
     let out = std::io::stdout();
     let size = out.is_terminal().then(|| tcgetwinsize(&out).ok()).flatten();
     let columns = size.map(|size| usize::from(size.ws_col));
     columns.filter(|columns| *columns > 0)
 }
 
-fn padded(text: &str, width: usize) -> String {
+fn pad_to_width(text: &str, width: usize) -> String {
     let missing = width.saturating_sub(text.width());
     format!("{text}{}", " ".repeat(missing))
 }
 
-/// Cuts a text to this width.
-pub(crate) fn cut(text: &str, width: usize) -> String {
+pub(crate) fn truncate_to_width(text: &str, width: usize) -> String {
     if text.width() <= width {
         return text.to_owned();
     }
@@ -107,7 +109,7 @@ pub(crate) enum TextColor {
 }
 
 /// Colours a text if standard output is a terminal and `NO_COLOR` is not set.
-pub(crate) fn paint(text: &str, tone: TextColor) -> String {
+pub(crate) fn colorize(text: &str, tone: TextColor) -> String {
     let is_plain = std::env::var_os("NO_COLOR").is_some_and(|said| !said.is_empty());
     if is_plain || !std::io::stdout().is_terminal() {
         return text.to_owned();
@@ -125,28 +127,28 @@ pub(crate) fn paint(text: &str, tone: TextColor) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::{TablePrinter, cut};
+    use super::{TablePrinter, truncate_to_width};
 
-    fn table(ends_at: Option<usize>) -> TablePrinter<3> {
-        TablePrinter::within(["LOCK", "LEFT", "HOLDER"], ends_at)
+    fn example_table(ends_at: Option<usize>) -> TablePrinter<3> {
+        TablePrinter::with_max_width(["LOCK", "LEFT", "HOLDER"], ends_at)
     }
 
     #[test]
     fn columns_are_as_wide_as_what_stands_in_them() {
         let row = |cells: [&str; 3]| cells.map(str::to_owned);
-        let mut table = table(None);
+        let mut table = example_table(None);
         let rows = [row(["a", "20 s", "ann"]), row(["倉庫/7", "-", "bob"])];
         let wanted = [
             "LOCK    LEFT  HOLDER",
             "a       20 s  ann",
             "倉庫/7  -     bob",
         ];
-        assert_eq!(table.rows(&rows), wanted);
+        assert_eq!(table.format_rows(&rows), wanted);
         let next = [row(["a/longer/name", "1 s", ""])];
-        assert_eq!(table.rows(&next), ["a/longer/name  1 s"]);
+        assert_eq!(table.format_rows(&next), ["a/longer/name  1 s"]);
         let endless = "x".repeat(200);
         let after = [row([&endless, "1 s", "ann"]), row(["b", "1 s", "ann"])];
-        let rows = table.rows(&after);
+        let rows = table.format_rows(&after);
         assert!(rows[0].starts_with(&endless) && rows[1].len() < 200);
     }
 
@@ -154,9 +156,9 @@ mod tests {
     fn lines_end_where_the_terminal_does() {
         let rows = [["deploy/prod", "20 s", "alice@host-7"].map(str::to_owned)];
         let wanted = ["LOCK       LEFT  …", "deploy/p…  20 s  …"];
-        assert_eq!(table(Some(18)).rows(&rows), wanted);
-        assert_eq!(cut("倉庫", 3), "倉…");
-        assert_eq!(cut("fits", 4), "fits");
-        assert_eq!(cut("no", 0), "");
+        assert_eq!(example_table(Some(18)).format_rows(&rows), wanted);
+        assert_eq!(truncate_to_width("倉庫", 3), "倉…");
+        assert_eq!(truncate_to_width("fits", 4), "fits");
+        assert_eq!(truncate_to_width("no", 0), "");
     }
 }

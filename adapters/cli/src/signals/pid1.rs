@@ -6,7 +6,7 @@ use rustix::process::{Signal, getpid};
 use std::io;
 
 /// From now on, these signals end process 1 with the status that a shell reports for them.
-pub(crate) fn end_at_signals() -> io::Result<()> {
+pub(crate) fn exit_on_stop_signals() -> io::Result<()> {
     if !getpid().is_init() {
         return Ok(());
     }

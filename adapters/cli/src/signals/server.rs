@@ -12,7 +12,7 @@ use tenure_rt::signal::Signals;
 const IGNORED: [Signal; 3] = [Signal::USR1, Signal::USR2, Signal::XFSZ];
 
 /// Handles the signals from now on.
-pub(crate) fn handle() -> io::Result<()> {
+pub(crate) fn install_handlers() -> io::Result<()> {
     let had_terminal = io::stderr().is_terminal();
     let all = IGNORED.into_iter().chain([Signal::HUP]).collect();
     listen_in_thread(all, move |signal| {

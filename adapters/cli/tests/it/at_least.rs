@@ -6,7 +6,7 @@ use crate::runner::assert_fails;
 use serde_json::Value;
 
 fn remaining_ms(service: &Service, lock: &str) -> Option<u64> {
-    let shown = service.good(&["show", lock, "-o", "json"]);
+    let shown = service.run_ok(&["show", lock, "-o", "json"]);
     let shown: Value = serde_json::from_str(&shown).expect("it is JSON");
     shown["holders"][0]["remaining_ms"].as_u64()
 }
@@ -33,7 +33,7 @@ fn all_locks_stay_however_the_command_ends_and_whatever_the_ttl() {
 #[test]
 fn a_longer_command_releases_the_lock() {
     let service = Service::start();
-    service.good(&["lock", "a", "--at-least", "10ms", "--", "sleep", "0.05"]);
+    service.run_ok(&["lock", "a", "--at-least", "10ms", "--", "sleep", "0.05"]);
     assert_eq!(remaining_ms(&service, "a"), None);
     let forever = [
         "lock",
@@ -51,9 +51,9 @@ fn a_longer_command_releases_the_lock() {
 #[test]
 fn a_quiet_job_is_skipped_silently_at_a_full_limit() {
     let service = Service::start();
-    service.line("limit add per-repo --group repo --max 1");
+    service.run_line("limit add per-repo --group repo --max 1");
     let job = words("lock --limits repo=a --try --at-least 1m --quiet -- true");
-    service.good(&job);
+    service.run_ok(&job);
     let skipped = service.run(&job);
     let errors = String::from_utf8_lossy(&skipped.stderr);
     assert_eq!((skipped.status.code(), &*errors), (Some(73), ""));

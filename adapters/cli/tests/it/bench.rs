@@ -59,7 +59,10 @@ fn a_stop_signal_leaves_no_files() {
     let files = || std::fs::read_dir(&folder).expect("it is a folder").count();
     wait_until("the bench has files", || files() > 0);
     bench.signal(Signal::TERM);
-    assert_eq!((bench.end(PATIENCE).code(), files()), (Some(143), 0));
+    assert_eq!(
+        (bench.wait_for_exit(PATIENCE).code(), files()),
+        (Some(143), 0)
+    );
 }
 
 fn the_leader_and_a_follower_fail() {

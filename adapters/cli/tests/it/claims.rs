@@ -9,17 +9,17 @@ use std::process::{Child, Stdio};
 impl Service {
     /// The JSON that the command printed.
     fn json(&self, words: &[&str]) -> Value {
-        let printed = self.good(&[words, &["-o", "json"]].concat());
+        let printed = self.run_ok(&[words, &["-o", "json"]].concat());
         serde_json::from_str(&printed).expect("it is JSON")
     }
 
     /// Takes a lock. Returns its token.
-    fn taken(&self, words: &[&str]) -> String {
-        token_of(&self.good(&[&["acquire", "-o", "json"], words].concat()))
+    fn acquire(&self, words: &[&str]) -> String {
+        token_of(&self.run_ok(&[&["acquire", "-o", "json"], words].concat()))
     }
 
     /// Starts a client that waits for a lock. Also returns its ticket.
-    fn waits(&self, name: &str, words: &[&str]) -> (Child, String) {
+    fn spawn_waiter(&self, name: &str, words: &[&str]) -> (Child, String) {
         let mut command = self.command(&[&["acquire", name, "--wait", "60s"], words].concat());
         let child = command.stdout(Stdio::piped()).stderr(Stdio::piped());
         let child = child.spawn().expect("the binary runs");
@@ -38,15 +38,15 @@ fn a_set_of_pairs_is_a_lock_like_any() {
         r#"{shop="perth", env="prod"}"#,
         r#"{env="prod", shop="perth"}"#,
     );
-    let token = service.taken(&[typed, "--holder", "ann"]);
+    let token = service.acquire(&[typed, "--holder", "ann"]);
     let (fence, _) = token.split_once('.').expect("the fence is first");
-    let shown = service.good(&["show", typed]);
+    let shown = service.run_ok(&["show", typed]);
     let first = format!("{name}   exclusive   fence {fence}\n");
     assert!(
         shown.starts_with(&first) && shown.contains("ann"),
         "{shown}"
     );
-    let listed = service.good(&["ls"]);
+    let listed = service.run_ok(&["ls"]);
     let row = listed.lines().nth(1).expect("the lock is there");
     assert!(row.starts_with(name), "{row}");
     let path = service.run(&["show", "shop=perth"]);
@@ -55,23 +55,23 @@ fn a_set_of_pairs_is_a_lock_like_any() {
         "a path is another lock"
     );
 
-    assert!(service.good(&["history", typed]).contains(name));
+    assert!(service.run_ok(&["history", typed]).contains(name));
     let explained = service.run(&["explain", typed]);
     assert_fails(&explained, 1, &["would be refused", "ann under fence"]);
     assert!(
         service
-            .good(&["verify", typed, "--token", &token])
+            .run_ok(&["verify", typed, "--token", &token])
             .contains(name)
     );
-    service.good(&["gate", typed, "--fence", fence]);
-    service.good(&["write", typed, "--value", "10.0.0.7"]);
+    service.run_ok(&["gate", typed, "--fence", fence]);
+    service.run_ok(&["write", typed, "--value", "10.0.0.7"]);
     let run = ["lock", typed, "--try", "--", "true"];
     assert_fails(&service.run(&run), 73, &["ann under fence"]);
     assert_eq!(
-        service.good(&["release", name, "--token", &token]),
+        service.run_ok(&["release", name, "--token", &token]),
         "Released.\n"
     );
-    let said = service.good(&["lock", typed, "--", "sh", "-c", "echo \"$LOCK_NAME\""]);
+    let said = service.run_ok(&["lock", typed, "--", "sh", "-c", "echo \"$LOCK_NAME\""]);
     assert_eq!(said, format!("{name}\n"));
 
     let half = service.run(&["show", r#"{shop="perth""#]);
@@ -82,16 +82,16 @@ fn a_set_of_pairs_is_a_lock_like_any() {
 #[test]
 fn many_locks_are_taken_together_or_not_at_all() {
     let service = Service::start();
-    let token = service.taken(&["b", "--holder", "ann"]);
+    let token = service.acquire(&["b", "--holder", "ann"]);
     let both = ["lock", "a", "b", "--try", "--", "true"];
     assert_fails(&service.run(&both), 73, &["ann under fence"]);
     assert_eq!(
-        service.good(&["show", "a"]),
+        service.run_ok(&["show", "a"]),
         "a   free\n",
         "not half of them"
     );
-    service.good(&["release", "b", "--token", &token]);
-    service.good(&both);
+    service.run_ok(&["release", "b", "--token", &token]);
+    service.run_ok(&both);
 
     let words = ["acquire", "deploy/eu", "db", "--and", "shared:queue/in"];
     let taken = service.json(&words);
@@ -102,14 +102,14 @@ fn many_locks_are_taken_together_or_not_at_all() {
         part("queue/in", "shared"),
     ];
     assert_eq!(taken["all"], Value::from(parts.to_vec()));
-    service.good(&["lock", "queue/in", "--shared", "--try", "--", "true"]);
+    service.run_ok(&["lock", "queue/in", "--shared", "--try", "--", "true"]);
     let refused = service.run(&["acquire", "queue/in"]);
     assert_fails(&refused, 73, &["the lock is held"]);
     // The first in the order of names stands for all.
     let token = taken["token"].as_str().expect("it has one");
     assert_eq!(taken["lock"], "db");
-    service.good(&["release", "db", "--token", token]);
-    assert_eq!(service.good(&["ls"]).lines().count(), 1, "all are free");
+    service.run_ok(&["release", "db", "--token", token]);
+    assert_eq!(service.run_ok(&["ls"]).lines().count(), 1, "all are free");
     let mixed = service.run(&["acquire", "a", "b", "--or", "c"]);
     assert_fails(&mixed, 2, &["any one of several"]);
 }
@@ -117,7 +117,7 @@ fn many_locks_are_taken_together_or_not_at_all() {
 #[test]
 fn pairs_that_overlap_keep_each_other_out() {
     let service = Service::start();
-    service.good(&["acquire", r#"{env="prod", shard=5u8}"#, "--overlap"]);
+    service.run_ok(&["acquire", r#"{env="prod", shard=5u8}"#, "--overlap"]);
     let other = |set, words: &[&str]| service.run(&[&["acquire", set], words].concat());
     let meets = other(r#"{env="prod"}"#, &["--overlap"]);
     assert_fails(&meets, 73, &["the lock is held"]);
@@ -129,7 +129,7 @@ fn pairs_that_overlap_keep_each_other_out() {
 #[test]
 fn a_pool_is_shared_by_permits_and_grows() {
     let service = Service::start();
-    service.good(&["acquire", "pool", "--permits", "2/3"]);
+    service.run_ok(&["acquire", "pool", "--permits", "2/3"]);
     let two = ["acquire", "pool", "--permits", "2/3"];
     assert_fails(&service.run(&two), 73, &["the lock is held"]);
     let would = service.run(&["explain", "pool", "--permits", "1/4", "-o", "json"]);
@@ -138,16 +138,16 @@ fn a_pool_is_shared_by_permits_and_grows() {
     assert!(would.contains(r#""code":"has-capacity""#), "{would}");
     assert!(
         service
-            .good(&["resize", "pool", "4", "--explain"])
+            .run_ok(&["resize", "pool", "4", "--explain"])
             .contains("would succeed")
     );
     assert_fails(&service.run(&two), 73, &["the lock is held"]);
     assert_eq!(
-        service.good(&["resize", "pool", "4"]),
+        service.run_ok(&["resize", "pool", "4"]),
         "Capacity: 4 permits.\n"
     );
-    service.good(&["acquire", "pool", "--permits", "2/4"]);
-    let shown = service.good(&["show", "pool"]);
+    service.run_ok(&["acquire", "pool", "--permits", "2/4"]);
+    let shown = service.run_ok(&["show", "pool"]);
     assert!(shown.starts_with("pool   4 of 4   2 holders\n"), "{shown}");
     let holder = &service.json(&["show", "pool"])["holders"][0];
     assert_eq!(
@@ -156,8 +156,8 @@ fn a_pool_is_shared_by_permits_and_grows() {
     );
     let unused = service.run(&["resize", "nothing", "4"]);
     assert_fails(&unused, 1, &["not in use by permits"]);
-    service.good(&["acquire", "table", "--mode", "cr"]);
-    service.good(&["acquire", "table", "--mode", "pw"]);
+    service.run_ok(&["acquire", "table", "--mode", "cr"]);
+    service.run_ok(&["acquire", "table", "--mode", "pw"]);
 }
 
 fn renew<'a>(words: &[&'a str]) -> Vec<&'a str> {
@@ -167,21 +167,21 @@ fn renew<'a>(words: &[&'a str]) -> Vec<&'a str> {
 #[test]
 fn a_lock_lives_on_and_is_shared_otherwise() {
     let service = Service::start();
-    let token = service.taken(&["table", "--ttl", "60s"]);
-    let renewed = service.good(&renew(&["--token", &token]));
+    let token = service.acquire(&["table", "--ttl", "60s"]);
+    let renewed = service.run_ok(&renew(&["--token", &token]));
     assert_eq!(renewed, "table   for 60 s\n");
     let longer = service.json(&renew(&["--token", &token, "--ttl", "5m"]));
     assert_eq!(longer["ttl_ms"], 300_000);
-    let less = service.good(&renew(&["--token", &token, "--shared"]));
+    let less = service.run_ok(&renew(&["--token", &token, "--shared"]));
     let (fence, _) = token.split_once('.').expect("the fence is first");
     assert_eq!(less, format!("table   shared   fence {fence}\n"));
 
-    let reader = service.taken(&["table", "--shared", "--holder", "bob"]);
+    let reader = service.acquire(&["table", "--shared", "--holder", "bob"]);
     let alone = renew(&["--token", &token, "--mode", "exclusive"]);
     assert_fails(&service.run(&alone), 73, &["bob under fence"]);
     let would = service.json(&[&alone[..], &["--wait", "1m", "--explain"]].concat());
     assert_eq!(would["would"], "wait");
-    service.good(&["release", "table", "--token", &reader]);
+    service.run_ok(&["release", "table", "--token", &reader]);
     let more = service.json(&alone);
     let next = more["token"].as_str().expect("it is another grant");
     assert!(more["fence"].to_string().as_str() > fence);
@@ -190,7 +190,7 @@ fn a_lock_lives_on_and_is_shared_otherwise() {
         74,
         &["not held"],
     );
-    service.good(&["release", "table", "--token", next]);
+    service.run_ok(&["release", "table", "--token", next]);
     let static_now = service.run(&renew(&["--token", next, "--ttl", "none"]));
     assert_fails(&static_now, 2, &["a renewal needs a ttl"]);
 }
@@ -198,9 +198,9 @@ fn a_lock_lives_on_and_is_shared_otherwise() {
 #[test]
 fn an_operator_cancels_a_waiter() {
     let service = Service::start();
-    service.good(&["acquire", "a"]);
-    let (waits, ticket) = service.waits("a", &[]);
-    assert_eq!(service.good(&["cancel", &ticket]), "Cancelled.\n");
+    service.run_ok(&["acquire", "a"]);
+    let (waits, ticket) = service.spawn_waiter("a", &[]);
+    assert_eq!(service.run_ok(&["cancel", &ticket]), "Cancelled.\n");
     let ended = waits.wait_with_output().expect("it ends");
     assert_fails(&ended, 73, &["cancelled"]);
     assert_fails(&service.run(&["cancel", &ticket]), 1, &["no such ticket"]);

@@ -64,7 +64,7 @@ impl Service {
     }
 
     /// The output of a command, which must succeed.
-    pub(crate) fn good(&self, words: &[&str]) -> String {
+    pub(crate) fn run_ok(&self, words: &[&str]) -> String {
         let output = self.run(words);
         let errors = String::from_utf8_lossy(&output.stderr);
         assert!(output.status.success(), "{words:?}: {errors}");
@@ -100,7 +100,7 @@ fn in_a_pipe_a_token_is_alone() {
     let told = String::from_utf8_lossy(&taken.stderr);
     assert!(told.starts_with("job   exclusive   fence "), "{told}");
     let release = ["release", "job", "--token", token.trim_end()];
-    assert_eq!(service.good(&release), "Released.\n");
+    assert_eq!(service.run_ok(&release), "Released.\n");
 }
 
 pub(crate) fn is_alive(pid: &str) -> bool {
@@ -120,9 +120,9 @@ pub(crate) fn read(path: &str) -> String {
 fn a_lock_is_taken_shown_listed_and_given_back() {
     let service = Service::start();
     let words = ["acquire", "deploy/prod", "--holder", "alice", "-o", "json"];
-    let token = token_of(&service.good(&words));
+    let token = token_of(&service.run_ok(&words));
 
-    let shown = service.good(&["show", "deploy/prod"]);
+    let shown = service.run_ok(&["show", "deploy/prod"]);
     assert!(
         shown.starts_with("deploy/prod   exclusive   fence "),
         "{shown}"
@@ -137,13 +137,13 @@ fn a_lock_is_taken_shown_listed_and_given_back() {
         );
         assert!(String::from_utf8_lossy(&warned).contains("it may be outdated"));
     }
-    let listed = service.good(&["ls", "deploy"]);
+    let listed = service.run_ok(&["ls", "deploy"]);
     assert!(
         listed.contains("deploy/prod") && listed.contains("alice"),
         "{listed}"
     );
     assert_eq!(
-        service.good(&["ls", "else"]).lines().count(),
+        service.run_ok(&["ls", "else"]).lines().count(),
         1,
         "the head alone"
     );
@@ -161,10 +161,10 @@ fn a_lock_is_taken_shown_listed_and_given_back() {
         &["the proof is wrong", "belongs to another lock"],
     );
     let words = ["release", "deploy/prod", "--token", &token];
-    assert_eq!(service.good(&words), "Released.\n");
-    assert_eq!(service.good(&words), "The lock had already ended.\n");
+    assert_eq!(service.run_ok(&words), "Released.\n");
+    assert_eq!(service.run_ok(&words), "The lock had already ended.\n");
     assert_eq!(
-        service.good(&["show", "deploy/prod"]),
+        service.run_ok(&["show", "deploy/prod"]),
         "deploy/prod   free\n"
     );
     assert!(service.server.stop());
@@ -176,14 +176,14 @@ fn a_lock_is_taken_shown_listed_and_given_back() {
 fn a_lock_is_handed_on() {
     let service = Service::start();
     let words = ["acquire", "leader", "--holder", "web-1", "-o", "json"];
-    let token = token_of(&service.good(&words));
+    let token = token_of(&service.run_ok(&words));
     let waits = |name| {
         let words = ["acquire", "leader", "--holder", name, "--wait", "60s"];
         let mut command = service.command(&words);
         command.stdout(Stdio::piped()).spawn().expect("it runs")
     };
     let waiting = |count| {
-        let shown = service.good(&["show", "leader", "-o", "json"]);
+        let shown = service.run_ok(&["show", "leader", "-o", "json"]);
         let shown: serde_json::Value = serde_json::from_str(&shown).expect("it is JSON");
         let waiters = shown["waiters"].as_array().expect("a list").clone();
         (waiters.len() == count).then_some(waiters)
@@ -194,20 +194,20 @@ fn a_lock_is_handed_on() {
     wait_until("web-2 waits", || waiting(2).is_some());
     let waiters = waiting(2).expect("they wait on");
     let ticket = waiters[1]["ticket"].as_str().expect("it has one");
-    let shown = service.good(&["show", "leader"]);
+    let shown = service.run_ok(&["show", "leader"]);
     assert!(shown.contains(&format!("ticket {ticket}")), "{shown}");
     let hand = ["release", "leader", "--token", &token, "--to"];
     let refused = service.run(&[&hand[..], &["7"]].concat());
     assert_fails(&refused, 1, &["there is no such ticket"]);
     assert_eq!(
-        service.good(&[&hand[..], &[ticket]].concat()),
+        service.run_ok(&[&hand[..], &[ticket]].concat()),
         "Transferred.\n"
     );
     let web = web.wait_with_output().expect("it ends");
     assert!(web.status.success());
     assert!(
         service
-            .good(&["show", "leader"])
+            .run_ok(&["show", "leader"])
             .contains("held by   web-2")
     );
     bob.kill().expect("it waits on");
@@ -220,8 +220,8 @@ fn a_lock_is_handed_on() {
 fn what_became_of_a_lock_is_told() {
     let service = Service::start();
     let words = ["acquire", "a", "--holder", "alice", "-o", "json"];
-    service.good(&words);
-    let shown = service.good(&["show", "a", "-o", "json"]);
+    service.run_ok(&words);
+    let shown = service.run_ok(&["show", "a", "-o", "json"]);
     let shown: serde_json::Value = serde_json::from_str(&shown).expect("it is JSON");
     let fence = shown["holders"][0]["fence"].to_string();
     let mut command = service.command(&["watch", "--since", "0"]);
@@ -232,17 +232,17 @@ fn what_became_of_a_lock_is_told() {
     assert!(first.contains("  granted  a "), "{first}");
     let unlock = ["force-unlock", "a", "--fence", &fence];
     let cause = ["--by", "olga", "--reason", "its host is gone"];
-    service.good(&[&unlock[..], &cause].concat());
+    service.run_ok(&[&unlock[..], &cause].concat());
     let next = told.next().expect("it tells what happens");
     assert!(next.contains("  forced   a "), "{next}");
     assert!(next.ends_with("  olga: its host is gone"), "{next}");
     follows.kill().expect("it goes on");
     follows.wait().expect("it ends");
-    let past = service.good(&["history", "a"]);
+    let past = service.run_ok(&["history", "a"]);
     let past: Vec<&str> = past.lines().collect();
     assert!(past[1].ends_with(&format!("fence {fence}  alice")));
     assert_eq!(past.len(), 3);
-    let of_another = service.good(&["history", "b"]);
+    let of_another = service.run_ok(&["history", "b"]);
     assert_eq!(of_another.lines().count(), 1, "the head alone");
 }
 
@@ -262,7 +262,7 @@ fn invalid_arguments_change_nothing() {
         assert_eq!(service.run(words).status.code(), Some(2));
     }
     assert_eq!(
-        service.good(&["ls"]).lines().count(),
+        service.run_ok(&["ls"]).lines().count(),
         1,
         "no lock was taken"
     );
@@ -271,22 +271,22 @@ fn invalid_arguments_change_nothing() {
 #[test]
 fn an_operator_reads_changes_and_reads_again() {
     let service = Service::start();
-    let shown = service.good(&["config", "show"]);
+    let shown = service.run_ok(&["config", "show"]);
     assert!(shown.contains("change 0 "), "{shown}");
-    let members = service.good(&["member", "ls"]);
+    let members = service.run_ok(&["member", "ls"]);
     assert!(members.contains("\n1   leads  voter "), "{members}");
 
     let set = ["config", "set", "members_min=1", "--expect", "0"];
-    assert!(service.good(&set).starts_with("Change "));
+    assert!(service.run_ok(&set).starts_with("Change "));
     assert_fails(&service.run(&set), 1, &["config-moved"]);
     let wrong = service.run(&["config", "set", "quorum=1"]);
     assert_fails(&wrong, 2, &["members_min", "unknown-field"]);
     let wrong = service.run(&["config", "set", "members_min"]);
     assert_fails(&wrong, 2, &["NAME=VALUE"]);
 
-    service.good(&["member", "set", "1", "location=au.perth"]);
-    service.good(&["zone", "prod", "locks=100"]);
-    let history = service.good(&["config", "history"]);
+    service.run_ok(&["member", "set", "1", "location=au.perth"]);
+    service.run_ok(&["zone", "prod", "locks=100"]);
+    let history = service.run_ok(&["config", "history"]);
     let lines: Vec<&str> = history.lines().collect();
     assert_eq!(lines.len(), 4, "{history}");
     assert!(
@@ -299,16 +299,16 @@ fn an_operator_reads_changes_and_reads_again() {
         lines[1].contains(&format!("{}@", user.trim_end())),
         "{history}"
     );
-    let shown = service.good(&["config", "show", "-o", "json"]);
+    let shown = service.run_ok(&["config", "show", "-o", "json"]);
     let shown: serde_json::Value = serde_json::from_str(&shown).expect("it is JSON");
     assert_eq!(shown["members"][0]["location"], "au.perth");
     assert_eq!(shown["zones"][1]["locks"], 100);
-    service.good(&["zone", "default", "state=frozen"]);
-    assert!(service.good(&["config", "show"]).contains("frozen"));
+    service.run_ok(&["zone", "default", "state=frozen"]);
+    assert!(service.run_ok(&["config", "show"]).contains("frozen"));
     let refused = service.run(&["acquire", "job", "--wait", "1m"]);
     assert_fails(&refused, 73, &["zone-closed"]);
-    service.good(&["zone", "default", "state=open"]);
-    service.good(&["acquire", "job"]);
+    service.run_ok(&["zone", "default", "state=open"]);
+    service.run_ok(&["acquire", "job"]);
     let alone = service.run(&["member", "transfer"]);
     assert_fails(
         &alone,
@@ -316,7 +316,7 @@ fn an_operator_reads_changes_and_reads_again() {
         &["server 1 still leads", "no other server can take over"],
     );
     assert_eq!(
-        service.good(&["member", "transfer", "1"]),
+        service.run_ok(&["member", "transfer", "1"]),
         "Server 1 leads.\n"
     );
     assert!(service.server.stop());
@@ -347,10 +347,10 @@ fn a_leader_transfer_names_the_leader() {
         folder,
     };
     for to in ["2", "3", "1"] {
-        let said = service.good(&["member", "transfer", to]);
+        let said = service.run_ok(&["member", "transfer", to]);
         assert_eq!(said, format!("Server {to} leads.\n"));
     }
-    let said = service.good(&["member", "transfer"]);
+    let said = service.run_ok(&["member", "transfer"]);
     assert!(
         ["Server 2 leads.\n", "Server 3 leads.\n"].contains(&&*said),
         "{said}"
@@ -393,10 +393,10 @@ fn a_command_runs_under_its_lock_and_its_status_passes_through() {
     assert_eq!(words.len(), 3, "{said}");
     assert_eq!(words[0], "job");
     assert!(words[2].starts_with(&format!("{}.", words[1])), "{said}");
-    assert_eq!(service.good(&["show", "job"]), "job   free\n");
+    assert_eq!(service.run_ok(&["show", "job"]), "job   free\n");
     let missing = service.run(&["lock", "job", "--", "/no/such/command"]);
     assert_fails(&missing, 127, &["/no/such/command"]);
-    assert_eq!(service.good(&["show", "job"]), "job   free\n");
+    assert_eq!(service.run_ok(&["show", "job"]), "job   free\n");
     let killed = service.run(&["lock", "job", "--", "sh", "-c", "kill -KILL $$"]);
     assert_eq!(killed.status.code(), Some(137));
 }
@@ -417,9 +417,9 @@ fn the_second_command_waits_for_the_first_and_a_third_does_not() {
     wait_until("the first runs", || read(&log) == "first");
     let mut second = start_locked(&service, &["lock", "job"], &format!("echo second >>{log}"));
     wait_until("the second waits", || {
-        service.good(&["show", "job"]).contains("1st")
+        service.run_ok(&["show", "job"]).contains("1st")
     });
-    let waits = service.good(&["queue", "j"]);
+    let waits = service.run_ok(&["queue", "j"]);
     assert!(
         waits
             .lines()
@@ -498,7 +498,7 @@ fn the_lock_of_a_killed_wrapper_soon_goes_to_another_client() {
     assert_fails(&held, 124, &["the wait ended"]);
     locked.kill().expect("it is a child");
     locked.wait().expect("it is a child");
-    service.good(&["acquire", "job", "--wait", "1m"]);
+    service.run_ok(&["acquire", "job", "--wait", "1m"]);
 }
 
 #[test]
@@ -513,6 +513,6 @@ fn a_wrapper_that_is_asked_to_stop_asks_its_command_and_gives_the_lock_back() {
     signal("-TERM", locked.id());
     assert_eq!(locked.wait().expect("it is a child").code(), Some(3));
     assert_eq!(read(&said), "hi\nbye");
-    assert_eq!(service.good(&["show", "job"]), "job   free\n");
+    assert_eq!(service.run_ok(&["show", "job"]), "job   free\n");
     assert!(Path::new(&said).exists());
 }

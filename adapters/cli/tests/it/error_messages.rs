@@ -71,10 +71,10 @@ fn what_was_written_finds_the_lock() {
     let service = Service::start();
     let pairs = r#"kind="gpu", rack=5u8"#;
     let braces = format!("{{{pairs}}}");
-    service.good(&["write", "gpu/1", "--labels", pairs]);
-    service.good(&["write", "gpu/2", "--labels", &braces, "--taints", "hot=1u8"]);
+    service.run_ok(&["write", "gpu/1", "--labels", pairs]);
+    service.run_ok(&["write", "gpu/2", "--labels", &braces, "--taints", "hot=1u8"]);
     let found = |words: &[&str]| {
-        let listed = service.good(&[&["ls"], words].concat());
+        let listed = service.run_ok(&[&["ls"], words].concat());
         (listed.contains("gpu/1"), listed.contains("gpu/2"))
     };
     assert_eq!(found(&["--labels", &braces]), (true, true));
@@ -87,7 +87,7 @@ fn what_was_written_finds_the_lock() {
 #[test]
 fn a_lock_is_held_in_the_name_of_the_user_that_ran_the_command() {
     let service = Service::start();
-    let printed = service.good(&["acquire", "a", "-o", "json"]);
+    let printed = service.run_ok(&["acquire", "a", "-o", "json"]);
     assert!(!token_of(&printed).is_empty());
     let own = format!(" pid {} ", std::process::id());
     assert!(printed.contains(&own), "{printed}");

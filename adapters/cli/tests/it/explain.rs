@@ -7,11 +7,11 @@ use crate::runner::assert_fails;
 fn an_operator_asks_first() {
     let service = Service::start();
     let words = ["acquire", "backup/db", "--holder", "cron", "-o", "json"];
-    let token = token_of(&service.good(&words));
+    let token = token_of(&service.run_ok(&words));
     let fence = token.split('.').next().expect("it begins with the fence");
     let explained = |words: &[&str]| {
         let words = [words, &["--explain"]].concat();
-        service.good(&words)
+        service.run_ok(&words)
     };
     let ends = format!(
         "The request would succeed, and end this grant:\n  held by   cron   fence {fence}\n"
@@ -19,7 +19,7 @@ fn an_operator_asks_first() {
     let why = ["backup/db", "--reason", "late", "--explain", "--fence"];
     for verb in ["revoke", "force-unlock"] {
         let words = [&[verb], &why[..]].concat();
-        assert_eq!(service.good(&[&words[..], &[fence]].concat()), ends);
+        assert_eq!(service.run_ok(&[&words[..], &[fence]].concat()), ends);
         let refused = service.run(&[&words[..], &["7"]].concat());
         assert_fails(&refused, 1, &["it would be refused: ", "cron under fence"]);
     }
@@ -34,7 +34,7 @@ fn an_operator_asks_first() {
     let wrong = service.run(&[&release[..], &[&format!("1{token}"), "--explain"]].concat());
     assert_fails(&wrong, 1, &["proof"]);
 
-    let shown = service.good(&["show", "backup/db"]);
+    let shown = service.run_ok(&["show", "backup/db"]);
     assert!(
         shown.contains("cron") && !shown.contains("written"),
         "{shown}"

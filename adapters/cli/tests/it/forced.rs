@@ -18,7 +18,7 @@ fn a_command_whose_lock_is_taken_ends_at_once() {
     let mut said = BufReader::new(said);
     said.read_line(&mut fence).expect("it is text");
     let unlock = ["force-unlock", "job", "--fence", fence.trim_end()];
-    service.good(&[&unlock[..], &["--reason", "host-7 burnt down"]].concat());
+    service.run_ok(&[&unlock[..], &["--reason", "host-7 burnt down"]].concat());
     let status = locked.wait().expect("it is a child");
     let mut error = String::new();
     let told = locked.stderr.take().expect("it is piped");

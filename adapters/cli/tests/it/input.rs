@@ -24,8 +24,9 @@ impl Service {
         let address = self.http().parse().expect("it is an address");
         let mut http = Http::connect(address, patience).expect("it listens");
         let kind = [("Content-Type", "Application/JSON")];
-        http.say(method, target, &kind, body).expect("it reads");
-        let answer = http.hear(Instant::now() + patience);
+        http.send_request(method, target, &kind, body)
+            .expect("it reads");
+        let answer = http.receive(Instant::now() + patience);
         answer.expect("it answers").json()
     }
 
@@ -34,7 +35,7 @@ impl Service {
     }
 
     /// The standard error of a command line, which must succeed.
-    fn notices(&self, line: &str) -> String {
+    fn stderr_of(&self, line: &str) -> String {
         let output = self.run(&words(line));
         let errors = String::from_utf8(output.stderr).expect("it is text");
         assert!(output.status.success(), "{line}: {errors}");
@@ -65,7 +66,7 @@ fn has_warning(answer: &Value, part: &str) -> bool {
 #[test]
 fn every_spelling_names_one_lock_on_all_faces() {
     let service = Service::start();
-    service.good(&["acquire", EXACT, "--ttl", "1 hour"]);
+    service.run_ok(&["acquire", EXACT, "--ttl", "1 hour"]);
     let object = json!({"repo": "web", "id": 5});
     assert_eq!(
         service.post("/v1/locks", &json!({"key_values": object}))["code"],
@@ -76,7 +77,7 @@ fn every_spelling_names_one_lock_on_all_faces() {
         let answer = service.post(&format!("/v1/locks/{}", escaped(&name)), &json!({}));
         assert_eq!(answer["code"], "held", "{name}");
         let right = format!("LOCK {name}");
-        let key = service.good(&["user", "add", &format!("user{number}"), "--allow", &right]);
+        let key = service.run_ok(&["user", "add", &format!("user{number}"), "--allow", &right]);
         assert_eq!(
             service.exit_code_with_key(&key, &["acquire", &name]),
             Some(73),
@@ -92,8 +93,8 @@ fn every_spelling_names_one_lock_on_all_faces() {
 #[test]
 fn every_spelling_works_wherever_pairs_do() {
     let service = Service::start();
-    service.line("limit add closed --group repo=web --group id --max 0");
-    service.good(&["acquire", EXACT, "--ttl", "1h"]);
+    service.run_line("limit add closed --group repo=web --group id --max 0");
+    service.run_ok(&["acquire", EXACT, "--ttl", "1h"]);
     service.post("/v1/sessions", &json!({"identifier": "repo=web,id=5"}));
     let texts = SPELLINGS.map(Value::from).into_iter();
     for pairs in texts.chain([json!({"repo": "web", "id": 5})]) {
@@ -114,24 +115,24 @@ fn every_spelling_works_wherever_pairs_do() {
             &json!({"channel": pairs, "data": {"a": 1}}),
         );
         assert_eq!(pushed["queue"], "q", "{pushed}");
-        service.good(&["push", "q", &text, "--data", "x"]);
-        service.good(&["write", "a", "--labels", &text, "--taints", &text]);
+        service.run_ok(&["push", "q", &text, "--data", "x"]);
+        service.run_ok(&["write", "a", "--labels", &text, "--taints", &text]);
         service.post(
             "/v1/locks/b:write",
             &json!({"labels": pairs, "taints": pairs}),
         );
         assert_eq!(
             service
-                .good(&["ls", "--labels", &text, "-o", "JSON"])
+                .run_ok(&["ls", "--labels", &text, "-o", "JSON"])
                 .lines()
                 .count(),
             2
         );
         let shared = json!({"tolerates": pairs, "mode": "Shared"});
         assert_eq!(service.post("/v1/locks/a", &shared)["lock"], "a", "{text}");
-        service.good(&["acquire", "b", "--mode", "READ", "--tolerates", &text]);
+        service.run_ok(&["acquire", "b", "--mode", "READ", "--tolerates", &text]);
         assert!(
-            service.good(&["ls", "--selector", &text]).contains(EXACT),
+            service.run_ok(&["ls", "--selector", &text]).contains(EXACT),
             "{text}"
         );
         let selector = json!({"selector": pairs}).to_string();
@@ -145,9 +146,9 @@ fn every_spelling_works_wherever_pairs_do() {
     let items = service.request("GET", "/v1/queues/q/items", "");
     let channels = items["items"].as_array().expect("it is a list").iter();
     assert_eq!(channels.filter(|item| item["channel"] == EXACT).count(), 12);
-    service.line("limit rm closed");
+    service.run_line("limit rm closed");
     let worker = "work q --once --selector repo=web --selector id==5 --wait forever -- cat";
-    assert_eq!(service.line(worker), r#"{"a":1}"#);
+    assert_eq!(service.run_line(worker), r#"{"a":1}"#);
 }
 
 #[test]
@@ -161,26 +162,26 @@ fn what_a_table_shows_can_be_pasted() {
             .to_owned()
     };
     for name in ["\"job\u{200b}1\"", "{a=\"x\u{202e}\"}"] {
-        let token = service.good(&["acquire", name, "--ttl", "1h"]);
-        let shown = cell(&service.line("ls"), 0);
+        let token = service.run_ok(&["acquire", name, "--ttl", "1h"]);
+        let shown = cell(&service.run_line("ls"), 0);
         assert!(shown.is_ascii(), "{shown}");
-        service.good(&["release", &shown, "--token", token.trim()]);
+        service.run_ok(&["release", &shown, "--token", token.trim()]);
     }
-    service.good(&["user", "add", "ci", "--allow", "lock x\u{200b}/*"]);
-    let shown = cell(&service.line("user ls"), 2);
-    service.good(&["user", "disallow", "ci", &format!("lock {shown}")]);
-    service.line("user allow ci Admin");
+    service.run_ok(&["user", "add", "ci", "--allow", "lock x\u{200b}/*"]);
+    let shown = cell(&service.run_line("user ls"), 2);
+    service.run_ok(&["user", "disallow", "ci", &format!("lock {shown}")]);
+    service.run_line("user allow ci Admin");
 }
 
 #[test]
 fn a_value_never_goes_to_another_lock_unnoticed() {
     let service = Service::start();
-    let notices = service.notices("acquire web --and shared:config --value x");
+    let notices = service.stderr_of("acquire web --and shared:config --value x");
     assert!(
         notices.contains("--value was written on config"),
         "{notices}"
     );
-    let notices = service.notices("acquire app --and shared:db --value x");
+    let notices = service.stderr_of("acquire app --and shared:db --value x");
     assert!(!notices.contains("warning"), "{notices}");
     let claim = json!({"all": [{"lock": "b"}, {"lock": "a"}], "value": "x"});
     let detail = service.post("/v1/locks", &claim)["detail"].to_string();
@@ -190,10 +191,10 @@ fn a_value_never_goes_to_another_lock_unnoticed() {
 #[test]
 fn a_wait_with_limits_is_in_the_history_of_its_lock() {
     let service = Service::start();
-    service.line("acquire deploy --ttl 1h");
+    service.run_line("acquire deploy --ttl 1h");
     let claim = words("acquire deploy --limits repo=web --wait 50ms");
     assert_eq!(service.run(&claim).status.code(), Some(124));
-    let events = service.values("history deploy");
+    let events = service.json_values("history deploy");
     let events: Vec<&Value> = events.iter().map(|it| &it["event"]).collect();
     assert_eq!(events, ["granted", "waits", "left"]);
 }
@@ -202,18 +203,18 @@ fn a_wait_with_limits_is_in_the_history_of_its_lock() {
 fn repeated_flags_add_up() {
     let service = Service::start();
     let granted = service
-        .values("acquire --limits x=1 --limits y=2,z=3")
+        .json_values("acquire --limits x=1 --limits y=2,z=3")
         .remove(0);
     assert_eq!(granted["lock"], r#"{_limits=1u32, x="1", y="2", z="3"}"#);
-    service.fails(
+    service.assert_fails(
         "acquire --limits a=1 --limits a=2",
         2,
         "two pairs have the same name",
     );
     for name in ["{a=1,b=1}", "{a=2,b=2}"] {
-        service.good(&["acquire", name]);
+        service.run_ok(&["acquire", name]);
     }
-    let found = service.good(&[
+    let found = service.run_ok(&[
         "ls",
         "--selector",
         "a=1 OR a=2",
@@ -266,14 +267,14 @@ fn a_duration_without_a_unit_always_earns_a_warning() {
 #[test]
 fn a_slip_that_switches_a_protection_off_is_named() {
     let service = Service::start();
-    service.line("limit add per-repo --group repo --max unlimited");
+    service.run_line("limit add per-repo --group repo --max unlimited");
     for (pairs, is_slip) in [("repository=web", true), ("repo=web", false)] {
         for command in [
             format!("acquire --limits {pairs}"),
             format!("lock --limits {pairs} -- true"),
         ] {
             assert_eq!(
-                service.notices(&command).contains("no limit applies"),
+                service.stderr_of(&command).contains("no limit applies"),
                 is_slip,
                 "{command}"
             );
@@ -285,8 +286,8 @@ fn a_slip_that_switches_a_protection_off_is_named() {
             "{answer}"
         );
     }
-    assert!(service.notices("acquire data/*").contains("no wildcard"));
-    assert!(service.notices("acquire env=prod").contains("is a path"));
+    assert!(service.stderr_of("acquire data/*").contains("no wildcard"));
+    assert!(service.stderr_of("acquire env=prod").contains("is a path"));
     assert!(has_warning(
         &service.post("/v1/locks/logs/*", &json!({})),
         "no wildcard"
@@ -303,20 +304,20 @@ fn a_slip_that_switches_a_protection_off_is_named() {
 #[test]
 fn an_override_that_may_have_a_mistyped_name_earns_a_warning() {
     let service = Service::start();
-    service.line("limit add per-repo --group repo --max 3");
-    let told = service.notices("limit override per-repo rpeo=web --max 0");
+    service.run_line("limit add per-repo --group repo --max 3");
+    let told = service.stderr_of("limit override per-repo rpeo=web --max 0");
     let doubt = r#""rpeo" is not in the limit's group {repo}"#;
     assert!(told.contains(doubt), "{told}");
     let meant = "limit override per-repo repo=api,branch=main --max 0";
-    assert_eq!(service.notices(meant), "");
+    assert_eq!(service.stderr_of(meant), "");
 }
 
 #[test]
 fn the_configuration_shows_whether_permissions_are_enforced() {
     let service = Service::start();
-    assert!(service.line("config show").contains("\nrights on\n"));
-    service.line("config set rights=off");
-    assert!(service.line("config show").contains("\nrights off\n"));
+    assert!(service.run_line("config show").contains("\nrights on\n"));
+    service.run_line("config set rights=off");
+    assert!(service.run_line("config show").contains("\nrights off\n"));
 }
 
 #[test]
@@ -327,7 +328,7 @@ fn typed_json_is_read_from_text_too() {
         r#"{"KeyValues":{"shard":{"Type":1,"Data":5}}}"#,
     ] {
         let lock = "{_limits=1u32, shard=5u8}";
-        let granted = service.values(&format!("acquire --limits {json}"));
+        let granted = service.json_values(&format!("acquire --limits {json}"));
         assert_eq!(granted[0]["lock"], lock);
         let granted = service.post("/v1/locks", &json!({ "limits": json }));
         assert_eq!(granted["lock"], lock);
@@ -337,7 +338,7 @@ fn typed_json_is_read_from_text_too() {
 #[test]
 fn a_rule_check_of_willow_is_a_claim_for_limits() {
     let service = Service::start();
-    service.line("limit add first --group key1,key2 --max 1");
+    service.run_line("limit add first --group key1,key2 --max 1");
     let check = r#"{
         "KeyValues": {
             "key1": {"DataType": 12, "Value": "string1,}"},
@@ -358,7 +359,7 @@ fn a_rule_check_of_willow_is_a_claim_for_limits() {
 #[test]
 fn a_refused_key_or_permission_has_its_own_exit_code() {
     let service = Service::start();
-    let key = service.good(&["user", "add", "ci", "--allow", "lock deploy/*"]);
+    let key = service.run_ok(&["user", "add", "ci", "--allow", "lock deploy/*"]);
     let commands = [
         "lock billing --try -- true",
         "acquire billing",
@@ -375,7 +376,7 @@ fn a_refused_key_or_permission_has_its_own_exit_code() {
             assert_eq!(code, Some(77), "{command}; the user exists: {has_user}");
         }
         if has_user {
-            service.line("user rm ci");
+            service.run_line("user rm ci");
         }
     }
 }

@@ -3,7 +3,7 @@
 
 use crate::commands::{Service, is_alive, read, token_of, wait_until};
 use crate::limits::words;
-use crate::process_tree::{helper_of, is_suspended};
+use crate::process_tree::{find_descendant, is_suspended};
 use crate::runner::{RunningProcess, assert_fails, signal, signal_group};
 use crate::terminal::Terminal;
 use std::fs;
@@ -46,7 +46,7 @@ fn a_stopped_command_keeps_its_lock_and_goes_on() {
     shell.press("\x1a");
     shell.wait_for("Stopped");
     shell.press("kill -HUP $$\n");
-    service.good(&["acquire", "job", "--wait", "1m"]);
+    service.run_ok(&["acquire", "job", "--wait", "1m"]);
 }
 
 /// At Ctrl-Z the supervisor may suspend the wrapper before that has handled its own SIGTSTP.
@@ -59,7 +59,7 @@ fn a_job_that_continues_is_not_suspended_again() {
     let mut job = RunningProcess::run(command.process_group(0));
     job.line_with("began");
     let wrapper = job.child.id();
-    let supervisor = helper_of(wrapper, "tenure-supervisor").expect("it runs");
+    let supervisor = find_descendant(wrapper, "tenure-supervisor").expect("it runs");
     signal("-STOP", wrapper);
     wait_until("the wrapper is suspended", || is_suspended(wrapper));
     signal_group("-TSTP", wrapper);
@@ -94,7 +94,7 @@ fn a_stopped_command_goes_on_in_the_background() {
     assert_fails(&service.run(&["acquire", "job"]), 73, &["held"]);
     shell.press(&format!("echo >{end}; wait $job; echo ended with $?\n"));
     shell.wait_for("ended with 7");
-    assert_eq!(service.good(&["show", "job"]), "job   free\n");
+    assert_eq!(service.run_ok(&["show", "job"]), "job   free\n");
 }
 
 #[test]
@@ -112,7 +112,7 @@ fn a_running_command_that_loses_its_terminal_has_the_lock_until_it_ends() {
     };
     // SIGHUP ends this command, and the lock is released long before its ttl.
     let _shell = close_under(&wait, "10m");
-    service.good(&["lock", "job", "--wait", "1m", "--", "true"]);
+    service.run_ok(&["lock", "job", "--wait", "1m", "--", "true"]);
     assert!(!is_alive(&read(&pid)));
 
     // This one goes on, and its lock is renewed.
@@ -123,7 +123,7 @@ fn a_running_command_that_loses_its_terminal_has_the_lock_until_it_ends() {
     fs::write(&go, "").expect("there is room");
     assert_fails(&held, 124, &["the wait ended"]);
     assert!(is_running);
-    service.good(&["acquire", "job", "--wait", "1m"]);
+    service.run_ok(&["acquire", "job", "--wait", "1m"]);
     assert!(!is_alive(&read(&pid)));
 }
 
@@ -143,7 +143,7 @@ fn a_shell_under_a_lock_is_one_as_any_other() {
     shell.press("suspend\n");
     shell.wait_for("Stopped");
     shell.press("kill -HUP $$\n");
-    service.good(&["acquire", "job", "--wait", "1m"]);
+    service.run_ok(&["acquire", "job", "--wait", "1m"]);
 }
 
 #[test]
@@ -158,7 +158,7 @@ fn a_command_in_the_background_keeps_its_lock() {
     let held = service.run(&["acquire", "job", "--wait", "4s"]);
     assert_fails(&held, 124, &["the wait ended"]);
     fs::write(&go, "").expect("there is room");
-    service.good(&[
+    service.run_ok(&[
         "lock",
         "job",
         "--",
@@ -202,7 +202,7 @@ fn the_terminal_is_the_commands_and_then_the_scripts() {
         let said = shell.wait_for("ended with 130");
         assert!(!said.contains("second"), "{said}");
     }
-    service.good(&["release", "held", "--token", token.trim_end()]);
+    service.run_ok(&["release", "held", "--token", token.trim_end()]);
 }
 
 /// No shell continues the wrapper here, since the shell's job is the script.
@@ -216,7 +216,7 @@ fn the_wrapper_follows_a_command_that_is_suspended_by_its_own_number() {
     for (name, code) in [("-CONT", 0), ("-KILL", 137)] {
         shell.press(&format!("sh {script}\n"));
         shell.wait_for("it began");
-        let holder = service.values("show job")[0]["holders"][0]["holder"].to_string();
+        let holder = service.json_values("show job")[0]["holders"][0]["holder"].to_string();
         let wrapper = holder.rsplit(' ').nth(1).expect("it names the process");
         let wrapper = wrapper.parse().expect("it is a number");
         let command = read(&pid).parse().expect("it is a number");
@@ -226,7 +226,7 @@ fn the_wrapper_follows_a_command_that_is_suspended_by_its_own_number() {
         wait_until("the wrapper goes on", || !is_suspended(wrapper));
         shell.press("\n");
         shell.wait_for(&format!("ended with {code}"));
-        assert_eq!(service.good(&["show", "job"]), "job   free\n");
+        assert_eq!(service.run_ok(&["show", "job"]), "job   free\n");
     }
 }
 
@@ -234,19 +234,19 @@ fn the_wrapper_follows_a_command_that_is_suspended_by_its_own_number() {
 fn a_suspended_waiter_lets_others_pass_and_waits_again_when_it_continues() {
     let service = Service::start();
     let waiters = || {
-        service.values("show job")[0]["waiters"]
+        service.json_values("show job")[0]["waiters"]
             .as_array()
             .map_or(0, Vec::len)
     };
     for name in ["-TSTP", "-STOP"] {
-        let token = token_of(&service.line("acquire job --ttl 10m -o json"));
+        let token = token_of(&service.run_line("acquire job --ttl 10m -o json"));
         let mut command = service.command(&words("lock job --ttl 10m -- echo ran"));
         let mut waiter = RunningProcess::run(command.process_group(0));
         wait_until("it waits", || waiters() == 1);
         signal(name, waiter.child.id());
         wait_until("it is suspended", || is_suspended(waiter.child.id()));
-        service.good(&["release", "job", "--token", &token]);
-        service.line("lock job --wait 30s -- true");
+        service.run_ok(&["release", "job", "--token", &token]);
+        service.run_line("lock job --wait 30s -- true");
         signal("-CONT", waiter.child.id());
         waiter.line_with("ran");
         assert!(waiter.child.wait().expect("it is a child").success());
@@ -257,7 +257,7 @@ fn a_suspended_waiter_lets_others_pass_and_waits_again_when_it_continues() {
 #[test]
 fn ctrl_z_does_not_suspend_a_waiter_on_a_terminal_without_a_shell() {
     let service = Service::start();
-    let token = token_of(&service.line("acquire job --ttl 10m -o json"));
+    let token = token_of(&service.run_line("acquire job --ttl 10m -o json"));
     let mut command = Command::new("env");
     command.args(["--default-signal", "setsid", "--ctty"]);
     command.arg(env!("CARGO_BIN_EXE_tenure"));
@@ -266,7 +266,7 @@ fn ctrl_z_does_not_suspend_a_waiter_on_a_terminal_without_a_shell() {
     terminal.wait_for("waiting for job");
     terminal.press("\x1a");
     terminal.wait_for("^Z");
-    service.good(&["release", "job", "--token", &token]);
+    service.run_ok(&["release", "job", "--token", &token]);
     terminal.wait_for("it ran");
 }
 
@@ -275,16 +275,18 @@ fn a_suspended_worker_leaves_items_to_others() {
     let service = Service::start();
     let mut command = service.command(&words("work jobs --ttl 10m -- sh -c"));
     let mut worker = RunningProcess::run(command.arg("echo got $(cat)").process_group(0));
-    service.line("push jobs --delay 1h");
+    service.run_line("push jobs --delay 1h");
     for name in ["-TSTP", "-STOP"] {
-        wait_until("it waits", || service.values("items")[0]["workers"] == 1);
+        wait_until("it waits", || {
+            service.json_values("items")[0]["workers"] == 1
+        });
         signal(name, worker.child.id());
         wait_until("it is suspended", || is_suspended(worker.child.id()));
-        service.line("push jobs --data one");
+        service.run_line("push jobs --data one");
         let other = "work jobs --once --wait 30s -- printenv ITEM_ATTEMPT";
-        assert_eq!(service.line(other), "1\n");
+        assert_eq!(service.run_line(other), "1\n");
         signal("-CONT", worker.child.id());
-        service.line("push jobs --data two");
+        service.run_line("push jobs --data two");
         assert_eq!(worker.line_with("got"), "got two");
     }
     assert!(worker.stop());

@@ -12,19 +12,19 @@ pub(crate) fn words(line: &str) -> Vec<&str> {
 
 impl Service {
     /// The output of a command line, which must succeed.
-    pub(crate) fn line(&self, line: &str) -> String {
-        self.good(&words(line))
+    pub(crate) fn run_line(&self, line: &str) -> String {
+        self.run_ok(&words(line))
     }
 
     /// The JSON values that a command line prints.
-    pub(crate) fn values(&self, line: &str) -> Vec<Value> {
-        let printed = self.line(&format!("{line} -o json"));
+    pub(crate) fn json_values(&self, line: &str) -> Vec<Value> {
+        let printed = self.run_line(&format!("{line} -o json"));
         let values = printed.lines().map(serde_json::from_str);
         values.collect::<Result<_, _>>().expect("it is JSON")
     }
 
     /// Checks that a command line fails with this code and message.
-    pub(crate) fn fails(&self, line: &str, code: i32, message: &str) {
+    pub(crate) fn assert_fails(&self, line: &str, code: i32, message: &str) {
         let output = self.run(&words(line));
         let errors = String::from_utf8_lossy(&output.stderr);
         assert_eq!(output.status.code(), Some(code), "{line}: {errors}");
@@ -35,77 +35,83 @@ impl Service {
 #[test]
 fn a_limit_counts_each_value_and_an_override_replaces_it() {
     let service = Service::start();
-    service.line(r#"acquire --limits repo="old" --ttl 1h"#);
-    let added = service.line("limit add per-repo --group repo --max 1");
+    service.run_line(r#"acquire --limits repo="old" --ttl 1h"#);
+    let added = service.run_line("limit add per-repo --group repo --max 1");
     assert!(
         added.contains("at most 1 at once") && added.contains("1 running job began before"),
         "{added}"
     );
-    service.line(r#"acquire --limits repo="api" --ttl 1h --holder ann"#);
+    service.run_line(r#"acquire --limits repo="api" --ttl 1h --holder ann"#);
     let full = service.run(&words(r#"acquire --limits repo="api""#));
     assert_fails(&full, 73, &["limit per-repo allows 1", "ann"]);
-    service.fails(r#"lock --limits repo="api" -w 50ms -- true"#, 124, "");
+    service.assert_fails(r#"lock --limits repo="api" -w 50ms -- true"#, 124, "");
 
-    service.line(r#"limit override per-repo repo="web" --max 5"#);
-    service.line(r#"acquire --limits repo="web" --limit-permits 3 --ttl 1h --holder bob"#);
-    let explained = service.values(r#"explain --limits repo="web""#).remove(0);
+    service.run_line(r#"limit override per-repo repo="web" --max 5"#);
+    service.run_line(r#"acquire --limits repo="web" --limit-permits 3 --ttl 1h --holder bob"#);
+    let explained = service
+        .json_values(r#"explain --limits repo="web""#)
+        .remove(0);
     let [limit, replacing] = [0, 1].map(|at| &explained["limits"][at]);
     assert_eq!(explained["would"], "get");
     assert_eq!(limit["replaced_by"], json!(["per-repo/web"]));
     assert_eq!(replacing["room"], 2);
     assert_eq!(replacing["holders"][0]["holder"], "bob");
-    let table = service.line(r#"explain --limits repo="web""#);
+    let table = service.run_line(r#"explain --limits repo="web""#);
     assert!(
         table.contains("(replaced by per-repo/web)") && table.contains("bob"),
         "{table}"
     );
-    service.fails(
+    service.assert_fails(
         r#"explain --limits repo="web" --limit-permits 3"#,
         1,
         "per-repo/web",
     );
     assert!(
         service
-            .line(r#"explain --limits a="b""#)
+            .run_line(r#"explain --limits a="b""#)
             .starts_with("No limit applies")
     );
 
-    service.line("limit add per-repo --group repo --max None");
-    let rows = service.values("limit ls");
+    service.run_line("limit add per-repo --group repo --max None");
+    let rows = service.json_values("limit ls");
     let rows = rows
         .iter()
         .map(|row| json!([row["limit"], row["max"], row["used"]]));
     let wanted = json!([["per-repo", null, 1], ["per-repo/web", 5, 3]]);
     assert_eq!(rows.collect::<Value>(), wanted);
-    service.fails(
+    service.assert_fails(
         "limit add other --group repo --max 1",
         1,
         "per-repo has this group",
     );
-    service.fails(
+    service.assert_fails(
         r#"limit override per-repo user="web" --max 1"#,
         1,
         r#"tenure: the override per-repo/web exists for other pairs, {repo="web"}: choose"#,
     );
-    service.line(r#"limit override per-repo user="web" --max 0 --name banned"#);
-    service.fails(
+    service.run_line(r#"limit override per-repo user="web" --max 0 --name banned"#);
+    service.assert_fails(
         r#"lock --limits repo="x",user="web" -- true"#,
         73,
         "allows 0",
     );
-    assert!(service.line("limit rm per-repo").contains("overrides: 2"));
-    service.fails("limit rm per-repo", 1, "no such limit");
+    assert!(
+        service
+            .run_line("limit rm per-repo")
+            .contains("overrides: 2")
+    );
+    service.assert_fails("limit rm per-repo", 1, "no such limit");
 }
 
 #[test]
 fn a_user_sees_which_limit_a_claim_waits_for() {
     let service = Service::start();
-    service.line("limit add per-repo --group repo --max 1");
-    service.line(r#"acquire --limits repo="web" --ttl 1h --holder ann"#);
-    service.line("acquire deploy --ttl 1h");
+    service.run_line("limit add per-repo --group repo --max 1");
+    service.run_line(r#"acquire --limits repo="web" --ttl 1h --holder ann"#);
+    service.run_line("acquire deploy --ttl 1h");
     let (explain, waits) = (r#"explain --limits repo="web""#, "it would wait");
-    service.fails(explain, 1, waits);
-    service.fails("explain deploy", 1, waits);
+    service.assert_fails(explain, 1, waits);
+    service.assert_fails("explain deploy", 1, waits);
     let never = service.run(&words(&format!("{explain} --limit-permits 2")));
     assert_fails(&never, 1, &["it would be refused"]);
     assert!(!String::from_utf8_lossy(&never.stderr).contains(waits));
@@ -116,7 +122,7 @@ fn a_user_sees_which_limit_a_claim_waits_for() {
     errors.read_line(&mut told).expect("it is text");
     let full = r#"waiting for a permit: limit per-repo allows 1 at once for {repo="web"}"#;
     assert!(told.contains(full) && told.contains("ann under"), "{told}");
-    let counters = service.good(&["ls", "--selector", "_limit = any"]);
+    let counters = service.run_ok(&["ls", "--selector", "_limit = any"]);
     let row = counters.lines().nth(1).unwrap_or_default();
     let last: Vec<&str> = row.split_whitespace().rev().take(2).collect();
     assert!(
@@ -124,41 +130,45 @@ fn a_user_sees_which_limit_a_claim_waits_for() {
         "{counters}"
     );
 
-    let token = token_of(&service.line("acquire {a=1u8} --ttl 1h -o json"));
+    let token = token_of(&service.run_line("acquire {a=1u8} --ttl 1h -o json"));
     let mut on_pairs = start_locked(&service, &words("lock {a=1u8}"), "true");
-    wait_until("it is listed", || service.line("queue").contains("{a=1u8}"));
-    assert_eq!(service.values("queue").len(), 2);
-    service.good(&["release", "{a=1u8}", "--token", &token]);
+    wait_until("it is listed", || {
+        service.run_line("queue").contains("{a=1u8}")
+    });
+    assert_eq!(service.json_values("queue").len(), 2);
+    service.run_ok(&["release", "{a=1u8}", "--token", &token]);
     assert!(on_pairs.wait().expect("it is a child").success());
 
-    service.line("limit override per-repo nightly --name nightly --max 2");
-    assert!(service.line("limit list").contains("per-repo/nightly"));
-    assert!(service.line("limit ls --help").contains("sums"));
-    service.line("limit rm per-repo");
+    service.run_line("limit override per-repo nightly --name nightly --max 2");
+    assert!(service.run_line("limit list").contains("per-repo/nightly"));
+    assert!(service.run_line("limit ls --help").contains("sums"));
+    service.run_line("limit rm per-repo");
     assert!(waiting.wait().expect("it is a child").success());
 }
 
 #[test]
 fn a_claim_gets_its_locks_and_permits_together() {
     let service = Service::start();
-    service.line("limit add per-repo --group repo --max 1");
-    let token = token_of(&service.line("acquire deploy --ttl 1h -o json"));
-    service.fails(r#"acquire deploy --limits repo="web""#, 73, "");
+    service.run_line("limit add per-repo --group repo --max 1");
+    let token = token_of(&service.run_line("acquire deploy --ttl 1h -o json"));
+    service.assert_fails(r#"acquire deploy --limits repo="web""#, 73, "");
     let claim = words(r#"lock deploy --limits repo="web""#);
     let mut waiting = start_locked(&service, &claim, "exit 5");
-    wait_until("it waits", || service.line("show deploy").contains("1st"));
-    assert_eq!(service.values("limit ls")[0]["used"], 0);
-    service.good(&["release", "deploy", "--token", &token]);
+    wait_until("it waits", || {
+        service.run_line("show deploy").contains("1st")
+    });
+    assert_eq!(service.json_values("limit ls")[0]["used"], 0);
+    service.run_ok(&["release", "deploy", "--token", &token]);
     assert_eq!(waiting.wait().expect("it is a child").code(), Some(5));
 
     let grant = service
-        .values(r#"acquire deploy --limits repo="web" --value v"#)
+        .json_values(r#"acquire deploy --limits repo="web" --value v"#)
         .remove(0);
     let [name, token] = ["lock", "token"].map(|it| grant[it].as_str().expect("it is text"));
     assert_eq!(name, "deploy");
-    assert_eq!(service.values("limit ls")[0]["used"], 1);
-    service.good(&["release", name, "--token", token]);
-    assert_eq!(service.values("limit ls")[0]["used"], 0);
+    assert_eq!(service.json_values("limit ls")[0]["used"], 1);
+    service.run_ok(&["release", name, "--token", token]);
+    assert_eq!(service.json_values("limit ls")[0]["used"], 0);
 }
 
 #[test]
@@ -186,6 +196,6 @@ fn wrong_arguments_get_a_message_that_shows_the_right_ones() {
         ("work jobs", "tenure work deploys --"),
         ("items --failed", "<QUEUE>"),
     ] {
-        service.fails(line, 2, message);
+        service.assert_fails(line, 2, message);
     }
 }

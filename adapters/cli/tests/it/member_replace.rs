@@ -3,14 +3,14 @@
 use crate::commands::wait_until;
 use crate::runner::{RunningProcess, free_ports, signal};
 use crate::suggested_commands::{
-    ROOT, SecureServer, fails, printed, run, shell, succeeds, suggested,
+    ROOT, SecureServer, fails, printed, run, shell, succeeds, suggested_command,
 };
 use std::path::Path;
 use std::process::Stdio;
 use tenure_tests::members::{Members, PATIENCE};
 
 /// Three servers, the number of a follower, and the flag that names the leader.
-fn three() -> (Members, usize, String) {
+fn start_three() -> (Members, usize, String) {
     let mut members = Members::new(3);
     members.start_all();
     let leader = members.leader(PATIENCE);
@@ -36,7 +36,7 @@ fn unused_addresses() -> [String; 3] {
 
 #[test]
 fn a_server_that_only_its_peers_can_reach_is_not_replaced() {
-    let (members, old, flag) = three();
+    let (members, old, flag) = start_three();
     let here = members.path();
     let [http, client, _] = unused_addresses();
     succeeds(
@@ -58,7 +58,7 @@ fn a_server_that_only_its_peers_can_reach_is_not_replaced() {
 
 #[test]
 fn the_advice_leads_past_members_min_to_a_successor_at_the_same_location() {
-    let (mut members, old, flag) = three();
+    let (mut members, old, flag) = start_three();
     let here = &members.path().to_owned();
     succeeds(here, &format!("tenure config set members_min=3 {flag}"));
     succeeds(
@@ -69,7 +69,7 @@ fn the_advice_leads_past_members_min_to_a_successor_at_the_same_location() {
     let refusal = fails(here, &format!("tenure member remove {old} {flag}"));
     let replace = format!("tenure member replace {old} {flag}");
     assert_eq!(fails(here, &replace), refusal);
-    succeeds(here, suggested(&refusal, "tenure config set"));
+    succeeds(here, suggested_command(&refusal, "tenure config set"));
 
     let replaced = run(here, &replace);
     let told = printed(&replaced);
@@ -89,7 +89,7 @@ fn the_advice_leads_past_members_min_to_a_successor_at_the_same_location() {
 
 #[test]
 fn a_server_gets_only_one_successor() {
-    let (members, old, flag) = three();
+    let (members, old, flag) = start_three();
     let here = members.path();
     succeeds(
         here,
@@ -103,7 +103,7 @@ fn a_server_gets_only_one_successor() {
     assert_eq!(fails(here, &replace(old, "")), refusal);
     assert_eq!(fails(here, &replace(4, "")), refusal);
 
-    succeeds(here, suggested(&refusal, "tenure member remove"));
+    succeeds(here, suggested_command(&refusal, "tenure member remove"));
     succeeds(here, &replace(old, &second));
     let new = succeeds(
         here,
@@ -154,7 +154,7 @@ fn a_cluster_on_loopback_says_that_it_has_no_tls_and_how_to_join() {
         printed(&run(here, "tenure member ls --root one")).contains("leads")
     });
     let told = succeeds(here, "tenure member invite --root one 2>&1 >invitation");
-    let join = suggested(&told, "tenure serve").replace("INVITATION", "@invitation");
+    let join = suggested_command(&told, "tenure serve").replace("INVITATION", "@invitation");
     let join = join.replace(":PORT", &format!(":{}", free_ports()));
     let _second = serve(
         here,
@@ -184,7 +184,7 @@ fn doctor_advises_a_new_login_if_the_saved_one_names_a_former_member() {
     let found = fails(here, "tenure doctor");
     succeeds(
         here,
-        &format!("echo {key} | {}", suggested(&found, "tenure login")),
+        &format!("echo {key} | {}", suggested_command(&found, "tenure login")),
     );
     let found = printed(&run(here, "tenure doctor"));
     assert!(

@@ -12,16 +12,16 @@ fn locks_are_written_on_and_one_of_them_is_taken() {
     let service = Service::start();
     let labels = r#"{kind="gpu"}"#;
     for name in ["gpu/1", "gpu/2"] {
-        let written = service.good(&["write", name, "--labels", labels]);
+        let written = service.run_ok(&["write", name, "--labels", labels]);
         assert!(written.starts_with("Written: version "), "{written}");
     }
-    let listed = service.good(&["ls", "--labels", r#"kind="gpu""#]);
+    let listed = service.run_ok(&["ls", "--labels", r#"kind="gpu""#]);
     assert!(
         listed.contains("gpu/1") && listed.contains("gpu/2"),
         "{listed}"
     );
     let taints = r#"{broken="fan"}"#;
-    service.good(&["write", "gpu/1", "--taints", taints]);
+    service.run_ok(&["write", "gpu/1", "--taints", taints]);
     let refused = service.run(&["acquire", "gpu/1"]);
     assert_fails(&refused, 73, &["tainted", "broken"]);
     let words = ["acquire", "gpu/1", "--or", "gpu/2", "--value", "10.0.0.7"];
@@ -30,7 +30,7 @@ fn locks_are_written_on_and_one_of_them_is_taken() {
     for part in ["gpu/2   exclusive", "this lock never expires"] {
         assert!(told.contains(part), "{told}");
     }
-    let shown = service.good(&["show", "gpu/2"]);
+    let shown = service.run_ok(&["show", "gpu/2"]);
     assert!(
         shown.contains(r#"written   10.0.0.7   labels {kind="gpu"}"#),
         "{shown}"
@@ -54,7 +54,7 @@ fn observe_prints_the_leader_of_an_election() {
         .map(|line| line.expect("it is text"));
     assert_eq!(told.next().as_deref(), Some("no leader"));
     // An observer may miss a leader that resigns at once.
-    service.line("acquire leader --holder web-1 --value 10.0.0.7 --ttl 1h");
+    service.run_line("acquire leader --holder web-1 --value 10.0.0.7 --ttl 1h");
     let leads = told.find(|line| line.ends_with("10.0.0.7"));
     assert!(leads.is_some_and(|line| line.starts_with("web-1   fence ")));
     observe.kill().expect("it runs");
@@ -65,8 +65,8 @@ fn observe_prints_the_leader_of_an_election() {
 #[test]
 fn of_shared_holders_the_one_that_wrote_the_value_leads() {
     let service = Service::start();
-    service.line("acquire leader --shared --holder web-1 --value 10.0.0.1");
-    service.line("acquire leader --shared --holder web-2 --value 10.0.0.2");
+    service.run_line("acquire leader --shared --holder web-1 --value 10.0.0.1");
+    service.run_line("acquire leader --shared --holder web-2 --value 10.0.0.2");
     let mut observe =
         crate::runner::RunningProcess::run(&mut service.command(&["observe", "leader"]));
     let leader = observe.line_with("fence");
@@ -88,12 +88,12 @@ fn a_lock_is_proved_by_a_key() {
         -----END PRIVATE KEY-----\n";
     std::fs::write(&file, pem).expect("it is written");
     let key = file.to_str().expect("the path is plain text");
-    let taken = service.good(&["acquire", "vault", "--key", key, "-o", "json"]);
+    let taken = service.run_ok(&["acquire", "vault", "--key", key, "-o", "json"]);
     let token = token_of(&taken);
     let release = ["release", "vault", "--token", &token];
     assert_fails(&service.run(&release), 2, &["--key FILE"]);
     let signed = [&release[..], &["--key", key]].concat();
-    assert_eq!(service.good(&signed), "Released.\n");
+    assert_eq!(service.run_ok(&signed), "Released.\n");
     let none = service.run(&["acquire", "vault", "--key", "/dev/null"]);
     assert_eq!(none.status.code(), Some(2));
     assert!(String::from_utf8_lossy(&none.stderr).contains("not an Ed25519 key in PEM"));
@@ -104,13 +104,13 @@ fn a_lock_is_proved_by_a_key() {
 #[test]
 fn each_zone_has_locks_of_its_own() {
     let service = Service::start();
-    service.good(&["zone", "prod", "locks=none"]);
+    service.run_ok(&["zone", "prod", "locks=none"]);
     let mine = ["--zone", "prod"];
-    let of_mine = |words: &[&str]| service.good(&[words, &mine].concat());
+    let of_mine = |words: &[&str]| service.run_ok(&[words, &mine].concat());
     let token = token_of(&of_mine(&[
         "acquire", "job", "--holder", "ann", "-o", "json",
     ]));
-    service.good(&["acquire", "job", "--holder", "bob"]);
+    service.run_ok(&["acquire", "job", "--holder", "bob"]);
     assert!(of_mine(&["show", "job"]).contains("ann"));
     assert!(of_mine(&["verify", "job", "--token", &token]).contains("ann"));
     assert_eq!(of_mine(&["queue"]).lines().count(), 1);
@@ -118,7 +118,7 @@ fn each_zone_has_locks_of_its_own() {
         of_mine(&["release", "job", "--token", &token]),
         "Released.\n"
     );
-    assert!(service.good(&["show", "job"]).contains("bob"));
+    assert!(service.run_ok(&["show", "job"]).contains("bob"));
     let refused = service.run(&["acquire", "job", "--zone", "missing"]);
     assert_fails(&refused, 2, &["unknown-zone"]);
 }
@@ -126,22 +126,22 @@ fn each_zone_has_locks_of_its_own() {
 #[test]
 fn a_grant_is_verified_and_a_gate_lets_no_older_one_pass() {
     let service = Service::start();
-    let first = token_of(&service.good(&["acquire", "disk/1", "--holder", "ann", "-o", "json"]));
+    let first = token_of(&service.run_ok(&["acquire", "disk/1", "--holder", "ann", "-o", "json"]));
     let (fence, _) = first.split_once('.').expect("the fence is first");
-    let held = service.good(&["verify", "disk/1", "--token", &first]);
+    let held = service.run_ok(&["verify", "disk/1", "--token", &first]);
     assert_eq!(held, format!("disk/1   exclusive   ann   fence {fence}\n"));
-    let receipt = service.good(&["verify", "disk/1", "--token", &first, "--receipt"]);
+    let receipt = service.run_ok(&["verify", "disk/1", "--token", &first, "--receipt"]);
     assert_eq!(receipt.trim_end().split('.').count(), 3, "{receipt}");
     let gate = ["gate", "disk/1", "--fence", fence];
-    assert_eq!(service.good(&gate), "Passed.\n");
+    assert_eq!(service.run_ok(&gate), "Passed.\n");
 
-    service.good(&["release", "disk/1", "--token", &first]);
-    let second = token_of(&service.good(&["acquire", "disk/1", "-o", "json"]));
+    service.run_ok(&["release", "disk/1", "--token", &first]);
+    let second = token_of(&service.run_ok(&["acquire", "disk/1", "-o", "json"]));
     let (later, _) = second.split_once('.').expect("the fence is first");
     let over = service.run(&["verify", "disk/1", "--fence", fence]);
     assert_fails(&over, 1, &["not held", later]);
-    service.good(&["gate", "disk/1", "--fence", later]);
+    service.run_ok(&["gate", "disk/1", "--fence", later]);
     assert_fails(&service.run(&gate), 1, &["fence-behind"]);
-    service.good(&["gate", "disk/1", "--remove"]);
-    service.good(&gate);
+    service.run_ok(&["gate", "disk/1", "--remove"]);
+    service.run_ok(&gate);
 }

@@ -18,7 +18,7 @@ fn an_operator_takes_the_grant_that_was_inspected() {
         "-o",
         "json",
     ];
-    let token = token_of(&service.good(&words));
+    let token = token_of(&service.run_ok(&words));
     let fence = token.split('.').next().expect("it begins with the fence");
     let take = |verb: &str, fence: &str| {
         let reason = ["--reason", "host-7 burnt down"];
@@ -40,7 +40,7 @@ fn an_operator_takes_the_grant_that_was_inspected() {
         text.starts_with(&expected) && text.contains("forever"),
         "{text}"
     );
-    assert_eq!(service.good(&["show", "backup/db"]), "backup/db   free\n");
+    assert_eq!(service.run_ok(&["show", "backup/db"]), "backup/db   free\n");
     let words = ["release", "backup/db", "--token", &token];
     assert_fails(&service.run(&words), 74, &["it was taken by", "burnt down"]);
 }
@@ -65,14 +65,14 @@ fn a_command_whose_lock_is_wanted_back_is_told_and_ended_in_time() {
     ];
     let locked = start_locked(&service, &words, &script);
     wait_until("the command runs", || read(&said) == "hi");
-    let shown = service.good(&["show", "job"]);
+    let shown = service.run_ok(&["show", "job"]);
     let first = shown.lines().next().expect("it has lines");
     let (_, fence) = first.rsplit_once(' ').expect("it has words");
     let reason = ["--reason", "host-7 is to be emptied"];
-    let asked = service.good(&[&["revoke", "job", "--fence", fence], &reason[..]].concat());
+    let asked = service.run_ok(&[&["revoke", "job", "--fence", fence], &reason[..]].concat());
     let expected = format!("job   revoked from cron   fence {fence}\n");
     assert!(asked.starts_with(&expected), "{asked}");
-    let shown = service.good(&["show", "job"]);
+    let shown = service.run_ok(&["show", "job"]);
     assert!(shown.contains("revoked, ends in"), "{shown}");
     let ended = locked.wait_with_output().expect("it is a child");
     let error = String::from_utf8_lossy(&ended.stderr);
@@ -80,7 +80,7 @@ fn a_command_whose_lock_is_wanted_back_is_told_and_ended_in_time() {
     assert!(error.contains("an operator revoked the lock"), "{error}");
     assert_eq!(read(&said), "hi\nbye");
     wait_until("it is free", || {
-        service.good(&["show", "job"]) == "job   free\n"
+        service.run_ok(&["show", "job"]) == "job   free\n"
     });
 }
 
@@ -105,18 +105,18 @@ fn an_operator_ends_the_session_that_was_inspected() {
         let client = client.expect("the options are good");
         let guard = client.lock("backup/db").acquire().await;
         let mut guard = guard.expect("it is free");
-        let shown = service.good(&["show", "backup/db"]);
+        let shown = service.run_ok(&["show", "backup/db"]);
         let (_, session) = shown.trim_end().rsplit_once(' ').expect("it has words");
-        let listed = service.good(&["sessions", "billing"]);
+        let listed = service.run_ok(&["sessions", "billing"]);
         let row = listed.lines().nth(1).expect("there is one");
         assert!(row.starts_with(session), "{listed}");
         assert!(row.ends_with("  billing@host-7  backup/db"), "{listed}");
-        assert_eq!(service.good(&["sessions", "host-8"]).lines().count(), 1);
+        assert_eq!(service.run_ok(&["sessions", "host-8"]).lines().count(), 1);
         let killed = kill(session);
         let text = String::from_utf8_lossy(&killed.stdout);
         let expected = format!("session {session}   ended   billing@host-7\n");
         assert!(text.starts_with(&expected), "{text}");
-        assert_eq!(service.good(&["show", "backup/db"]), "backup/db   free\n");
+        assert_eq!(service.run_ok(&["show", "backup/db"]), "backup/db   free\n");
         assert_eq!(guard.lost().await, Loss::Killed);
     });
     ran.expect("the runtime starts");
@@ -139,11 +139,11 @@ fn an_operator_selects_sessions_by_their_pairs() {
             guards.push(claim.acquire().await.expect("it is free"));
         }
         for selector in [r#"app="web" and pid>5u32"#, r#"{app="web"}"#] {
-            let listed = service.good(&["sessions", "--selector", selector]);
+            let listed = service.run_ok(&["sessions", "--selector", selector]);
             assert_eq!(listed.lines().count(), 2, "{listed}");
             assert!(listed.contains(r#"{app="web", pid=7u32}"#), "{listed}");
         }
-        let listed = service.good(&["ls", "--sort", "round-robin(a)"]);
+        let listed = service.run_ok(&["ls", "--sort", "round-robin(a)"]);
         let names = listed.lines().skip(1).filter_map(|row| row.chars().next());
         assert_eq!(names.collect::<String>(), "ba", "{listed}");
     });

@@ -12,7 +12,7 @@ use std::process::{Command, Stdio};
 const TENURE: &str = env!("CARGO_BIN_EXE_tenure");
 
 /// The nearest descendant of a wrapper that was started under this name.
-pub(crate) fn helper_of(wrapper: u32, name: &str) -> Option<u32> {
+pub(crate) fn find_descendant(wrapper: u32, name: &str) -> Option<u32> {
     let entries = fs::read_dir("/proc").expect("there are processes");
     let names = entries.filter_map(|entry| entry.ok()?.file_name().into_string().ok());
     let mut children = names
@@ -23,7 +23,7 @@ pub(crate) fn helper_of(wrapper: u32, name: &str) -> Option<u32> {
     children.find_map(
         |pid| match read(&format!("/proc/{pid}/cmdline")).starts_with(name) {
             true => Some(pid),
-            false => helper_of(pid, name),
+            false => find_descendant(pid, name),
         },
     )
 }
@@ -33,8 +33,8 @@ pub(crate) fn is_suspended(pid: u32) -> bool {
 }
 
 pub(crate) fn force_unlock(service: &Service, lock: &str) {
-    let fence = &service.values(&format!("show {lock}"))[0]["holders"][0]["fence"];
-    service.line(&format!(
+    let fence = &service.json_values(&format!("show {lock}"))[0]["holders"][0]["fence"];
+    service.run_line(&format!(
         "force-unlock {lock} --fence {fence} --reason test"
     ));
 }
@@ -67,7 +67,7 @@ impl Ending {
             Self::StopTimeout => signal("-TERM", pid),
             Self::KillWrapper => signal("-KILL", pid),
             Self::KillGroup => signal_group("-KILL", pid),
-            Self::Kill(name) => signal("-KILL", helper_of(pid, name).expect("it runs")),
+            Self::Kill(name) => signal("-KILL", find_descendant(pid, name).expect("it runs")),
         }
         let code = match self {
             Self::ForceUnlock | Self::Kill("tenure-keeper") => Some(74),
@@ -115,9 +115,9 @@ fn every_ending_kills_all_descendants_and_no_others_and_frees_nested_locks() {
         if matches!(ending, Ending::Kill("tenure-keeper")) {
             force_unlock(&service, "job"); // it would end with its ttl
         }
-        service.line("lock job --wait 30s -- true");
+        service.run_line("lock job --wait 30s -- true");
         assert!(!pids.iter().any(|pid| is_alive(pid)), "{ending:?}");
-        service.line("lock inner --wait 30s -- true");
+        service.run_line("lock inner --wait 30s -- true");
         writeln!(other_child, "there").expect("it reads");
         wrapper.line_with("still there");
     }
@@ -127,7 +127,7 @@ fn every_ending_kills_all_descendants_and_no_others_and_frees_nested_locks() {
 fn a_filter_for_the_output_gets_all_of_it() {
     let service = Service::start();
     for data in ["1", "2", "3"] {
-        service.good(&["push", "jobs", "--data", data]);
+        service.run_ok(&["push", "jobs", "--data", data]);
     }
     for (line, printed) in [
         ("lock job -- seq 3", "3\n2\n1\n"),
@@ -147,9 +147,9 @@ fn a_worker_goes_on_after_its_supervisor_was_killed() {
     let service = Service::start();
     let mut command = service.command(&words("work jobs -- sh -c"));
     let mut worker = RunningProcess::run(command.arg("echo attempt $ITEM_ATTEMPT; exec sleep 600"));
-    service.line("push jobs");
+    service.run_line("push jobs");
     worker.line_with("attempt 1");
-    let supervisor = helper_of(worker.child.id(), "tenure-supervisor");
+    let supervisor = find_descendant(worker.child.id(), "tenure-supervisor");
     signal("-KILL", supervisor.expect("it runs"));
     worker.line_with("attempt 2");
     assert!(worker.stop());
@@ -265,7 +265,7 @@ fn the_helpers_have_names_of_their_own() {
     let mut wrapper = RunningProcess::run(command.arg("echo began; exec sleep 600"));
     wrapper.line_with("began");
     for role in ["keeper", "supervisor"] {
-        let helper = helper_of(wrapper.child.id(), &format!("tenure-{role}"));
+        let helper = find_descendant(wrapper.child.id(), &format!("tenure-{role}"));
         let name = read(&format!("/proc/{}/comm", helper.expect("it runs")));
         assert_eq!(name, format!("lock-{role}"));
     }

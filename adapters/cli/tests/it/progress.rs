@@ -13,7 +13,7 @@ fn on_terminal(command: &mut Command) -> Terminal {
 }
 
 /// Waits for each line, and for its removal before other output.
-fn shows(terminal: &mut Terminal, lines: &[&str]) {
+fn expect_progress(terminal: &mut Terminal, lines: &[&str]) {
     for line in lines {
         terminal.wait_for(line);
         let rest = terminal.wait_for(ERASE);
@@ -24,11 +24,11 @@ fn shows(terminal: &mut Terminal, lines: &[&str]) {
 #[test]
 fn a_backup_and_its_restore_show_their_steps() {
     let service = Service::start();
-    service.good(&["acquire", "a"]);
+    service.run_ok(&["acquire", "a"]);
     let backup = service.file("backup");
     let save = || service.command(&["snapshot", "save", &backup]);
     let mut terminal = on_terminal(&mut save());
-    shows(
+    expect_progress(
         &mut terminal,
         &["Saving the backup: 0 MiB", "Checking the backup"],
     );
@@ -48,17 +48,17 @@ fn a_backup_and_its_restore_show_their_steps() {
         "Restoring the backup",
         "Loading the snapshot",
     ];
-    shows(&mut on_terminal(&mut restore), &steps);
+    expect_progress(&mut on_terminal(&mut restore), &steps);
 }
 
 /// A server that waits for approval stays behind for as long as the test needs.
 #[test]
 fn a_new_server_shows_how_far_it_has_caught_up() {
-    let members = Members::found(2);
+    let members = Members::bootstrap(2);
     members.invite(2, &["approve=true"]);
     let mut terminal = on_terminal(&mut members.command(2));
-    shows(&mut terminal, &["Catching up: 0 of "]);
-    members.operate(&["approve", "2"], &[]);
+    expect_progress(&mut terminal, &["Catching up: 0 of "]);
+    members.run_member_command(&["approve", "2"], &[]);
     terminal.wait_for("This server has caught up.");
 }
 
@@ -68,7 +68,7 @@ fn a_bench_shows_its_phases() {
     let words = ["bench", "--clients=1", "--warm-up=0", "--seconds=0.1"];
     let bench = || tenure(&[&words[..], &["--endpoints", &service.endpoint]].concat());
     let mut terminal = on_terminal(&mut bench());
-    shows(
+    expect_progress(
         &mut terminal,
         &["Warming up: 0 s", "Measuring for 0.1 s: 0 s"],
     );

@@ -5,7 +5,7 @@ mod site;
 use crate::webhook_receiver::{head, header};
 use rustix::process::Signal;
 use serde_json::Value;
-use site::{PAGE, RecipeRunner, SHORT, WAITS, blocks, with};
+use site::{PAGE, RecipeRunner, SHORT, WAITS, blocks, substitute};
 use std::io::{self, BufReader, Write as _};
 use std::net::{TcpListener, TcpStream};
 use std::sync::mpsc::channel;
@@ -20,10 +20,11 @@ fn the_page_has_only_the_recipes_that_are_tested() {
 #[test]
 fn a_short_cron_job_runs_once_a_turn_although_clocks_differ() {
     let [recipe] = blocks("A cron job on one machine only");
-    let recipe = &with(recipe, "0 3 * * * /usr/local/bin/", "");
+    let recipe = &substitute(recipe, "0 3 * * * /usr/local/bin/", "");
     let mut site = RecipeRunner::new("report.sh", SHORT);
     // The turn of yesterday ends by itself.
-    site.start("old", &with(recipe, "10m", "500ms")).ends(0);
+    site.start("old", &substitute(recipe, "10m", "500ms"))
+        .expect_exit(0);
     let is_free = || site.show("cron/report")["holders"][0].is_null();
     wait_until("the turn ends", is_free);
     let punctual = ["a", "b", "c"].map(|who| {
@@ -35,16 +36,16 @@ echo $?"
             ),
         )
     });
-    let mut codes = punctual.map(|shell| shell.ends(0).trim().to_owned());
+    let mut codes = punctual.map(|shell| shell.expect_exit(0).trim().to_owned());
     codes.sort();
     assert_eq!(codes, ["0", "73", "73"]);
-    assert_eq!(site.start("late", recipe).ends(73), "");
-    site.free("cron/report");
+    assert_eq!(site.start("late", recipe).expect_exit(73), "");
+    site.force_unlock("cron/report");
     site.run("tenure zone default state=draining");
-    let closed = site.start("closed", recipe).ends(73);
+    let closed = site.start("closed", recipe).expect_exit(73);
     assert!(closed.contains("zone-closed"), "{closed}");
     site.members.kill(1);
-    assert_ne!(site.start("alone", recipe).ends(75), "");
+    assert_ne!(site.start("alone", recipe).expect_exit(75), "");
     assert_eq!(site.started().len(), 2, "{:?}", site.started());
 }
 
@@ -53,18 +54,19 @@ fn a_lock_on_a_folder_excludes_only_work_inside_it() {
     let [file, folder, reader] = blocks("A folder tree");
     let site = RecipeRunner::new("job.sh", WAITS);
     let _file = site.start("x", file);
-    let _beside = site.start("y", &with(file, "data/a/x", "data/a/y"));
-    let _other_folder = site.start("b", &with(folder, "data/a", "data/b"));
-    site.until_started(3);
+    let _beside = site.start("y", &substitute(file, "data/a/x", "data/a/y"));
+    let _other_folder = site.start("b", &substitute(folder, "data/a", "data/b"));
+    site.wait_until_started(3);
     for excluded in [folder, reader] {
-        site.start("no", &with(excluded, " -- ", " --try -- "))
-            .ends(73);
+        site.start("no", &substitute(excluded, " -- ", " --try -- "))
+            .expect_exit(73);
     }
     let _reader = site.start("reader", reader);
     site.end("x", 0);
     site.end("y", 0);
-    site.until_started(4);
-    site.start("no", &with(file, " -- ", " --try -- ")).ends(73);
+    site.wait_until_started(4);
+    site.start("no", &substitute(file, " -- ", " --try -- "))
+        .expect_exit(73);
 }
 
 #[test]
@@ -72,14 +74,14 @@ fn a_semaphore_runs_three_jobs_and_then_the_next() {
     let [recipe] = blocks("A semaphore");
     let site = RecipeRunner::new("transcode.sh", WAITS);
     let _first = ["a", "b", "c"].map(|who| site.start(who, recipe));
-    site.until_started(3);
+    site.wait_until_started(3);
     let _fourth = site.start("d", recipe);
-    site.until_waiting("transcoders", 1);
+    site.wait_for_waiters("transcoders", 1);
     let _fifth = site.start("e", recipe);
-    site.until_waiting("transcoders", 2);
+    site.wait_for_waiters("transcoders", 2);
     assert_eq!(site.started().len(), 3);
     site.end("b", 0);
-    site.until_started(4);
+    site.wait_until_started(4);
     assert_eq!(site.show("transcoders")["waiting"], 1);
     assert_eq!(site.started()[3..], ["d"]);
 }
@@ -90,18 +92,18 @@ fn one_candidate_leads_and_the_next_follows_it() {
     let site = RecipeRunner::new("scheduler.sh", WAITS);
     let candidate = format!("ADDRESS=$WHO:8080\n{candidate}");
     let _first = site.start("a", &candidate);
-    site.until_started(1);
+    site.wait_until_started(1);
     let second = site.start("b", &candidate);
-    site.until_waiting("leader/scheduler", 1);
+    site.wait_for_waiters("leader/scheduler", 1);
     let observer = site.start("observer", observer);
-    observer.says("a:8080");
+    observer.wait_for_line("a:8080");
     assert_eq!(site.started(), ["a"]);
     site.end("a", 1);
-    observer.says("b:8080");
-    site.until_started(2);
-    site.until_waiting("leader/scheduler", 1);
+    observer.wait_for_line("b:8080");
+    site.wait_until_started(2);
+    site.wait_for_waiters("leader/scheduler", 1);
     second.signal(Signal::KILL);
-    site.until_started(3);
+    site.wait_until_started(3);
     assert_eq!(site.started(), ["a", "b", "a"]);
 }
 
@@ -110,28 +112,30 @@ fn no_worker_starts_before_the_last_one_has_come() {
     let [starter, worker] = blocks("A starting gun");
     let site = RecipeRunner::new("load.sh", WAITS);
     let starter = site.start("starter", starter);
-    site.until_held("load-test/go");
+    site.wait_until_held("load-test/go");
     let _early = ["a", "b", "c"].map(|who| site.start(who, worker));
-    site.until_waiting("load-test/go", 3);
+    site.wait_for_waiters("load-test/go", 3);
     assert!(site.started().is_empty());
     let _last = site.start("d", worker);
-    starter.ends(0);
+    starter.expect_exit(0);
     // None of them ends, so all run at once.
-    site.until_started(4);
+    site.wait_until_started(4);
 }
 
 #[test]
 fn a_call_above_the_rate_waits_until_a_permit_returns() {
     let [recipe] = blocks("A rate limit");
     let site = RecipeRunner::new("send.sh", SHORT);
-    let recipe = with(recipe, "1/100", "1/3");
+    let recipe = substitute(recipe, "1/100", "1/3");
     let began = Instant::now();
-    site.start("a", &with(&recipe, "1m", "2s")).ends(0);
+    site.start("a", &substitute(&recipe, "1m", "2s"))
+        .expect_exit(0);
     for who in ["b", "c", "d"] {
-        site.start(who, &recipe).ends(0);
+        site.start(who, &recipe).expect_exit(0);
     }
     assert!(began.elapsed() >= Duration::from_secs(2));
-    site.start("e", &with(&recipe, "--wait 5m", "")).ends(73);
+    site.start("e", &substitute(&recipe, "--wait 5m", ""))
+        .expect_exit(73);
     assert_eq!(site.started(), ["a", "b", "c", "d"]);
 }
 
@@ -141,19 +145,20 @@ fn one_instance_migrates_and_a_failure_keeps_the_others_out() {
     let migrate = format!("[ -e schema ] && exit\n({WAITS}) && touch schema");
     let site = RecipeRunner::new("migrate.sh", &migrate);
     site.end("failing", 3);
-    site.start("failing", recipe).ends(3);
-    site.start("next", &with(recipe, "15m", "200ms")).ends(124);
+    site.start("failing", recipe).expect_exit(3);
+    site.start("next", &substitute(recipe, "15m", "200ms"))
+        .expect_exit(124);
     let holder = &site.show("db/shop/migration")["holders"][0];
     assert!(holder["fence"].is_u64() && holder["remaining_ms"].is_null());
 
-    site.free("db/shop/migration");
+    site.force_unlock("db/shop/migration");
     let first = site.start("a", recipe);
-    site.until_started(2);
+    site.wait_until_started(2);
     let [second, third] = ["b", "c"].map(|who| site.start(who, recipe));
-    site.until_waiting("db/shop/migration", 2);
+    site.wait_for_waiters("db/shop/migration", 2);
     site.end("a", 0);
     for instance in [first, second, third] {
-        instance.ends(0);
+        instance.expect_exit(0);
     }
     assert_eq!(site.started(), ["failing", "a"]);
     assert!(site.show("db/shop/migration")["holders"][0].is_null());
@@ -165,16 +170,16 @@ fn a_cancelled_run_of_terraform_keeps_the_lock_until_it_has_saved_its_state() {
     let terraform = format!("trap 'echo $WHO-saves >>started' TERM\n{WAITS}");
     let site = RecipeRunner::new("terraform", &terraform);
     let first = site.start("a", &format!("exec {recipe}"));
-    site.until_started(1);
+    site.wait_until_started(1);
     let second = site.start("b", recipe);
-    site.until_waiting("terraform/prod", 1);
+    site.wait_for_waiters("terraform/prod", 1);
     first.signal(Signal::TERM);
-    site.until_started(2);
+    site.wait_until_started(2);
     assert_eq!(site.show("terraform/prod")["waiting"], 1);
     site.end("a", 3);
     site.end("b", 0);
-    first.ends(3);
-    second.ends(0);
+    first.expect_exit(3);
+    second.expect_exit(0);
     assert_eq!(site.started(), ["a", "a-saves", "b"]);
 }
 
@@ -187,14 +192,14 @@ fn ci_jobs_deploy_one_at_a_time_and_a_cancelled_one_releases() {
     let group = "long-name".repeat(20);
     let job = format!("{key}CI_JOB_URL=https://ci.example/{group}/jobs/$WHO\n{script}");
     let first = site.start("a", &job);
-    site.until_started(1);
+    site.wait_until_started(1);
     let second = site.start("b", &job);
-    second.says("/jobs/a");
+    second.wait_for_line("/jobs/a");
     assert_eq!(site.started(), ["a"]);
     first.signal(Signal::TERM);
-    site.until_started(2);
+    site.wait_until_started(2);
     site.end("b", 7);
-    second.ends(7);
+    second.expect_exit(7);
 }
 
 #[test]
@@ -219,7 +224,7 @@ fn a_claim_that_a_proxy_ends_keeps_its_position() {
     site.run("tenure acquire deploy/prod --ttl 10m");
     let curl = site.start("a", &format!("{}PROXY={url}\n{recipe}", site.api_key()));
     let (mut client, server, first) = forward();
-    site.until_waiting("deploy/prod", 1);
+    site.wait_for_waiters("deploy/prod", 1);
     let ticket = || site.show("deploy/prod")["waiters"][0]["ticket"].clone();
     let before = ticket();
     let late = b"HTTP/1.1 504 Gateway Time-out\r\nConnection: close\r\nContent-Length: 0\r\n\r\n";
@@ -227,9 +232,9 @@ fn a_claim_that_a_proxy_ends_keeps_its_position() {
     drop((client, server));
     let (mut client, mut server, second) = forward();
     assert_eq!((first, before), (second, ticket()));
-    site.free("deploy/prod");
+    site.force_unlock("deploy/prod");
     io::copy(&mut server, &mut client).expect("the server answers");
-    let said = curl.ends(0);
+    let said = curl.expect_exit(0);
     let grant = said
         .lines()
         .find(|line| line.starts_with('{'))

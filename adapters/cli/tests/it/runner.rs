@@ -7,7 +7,7 @@ use std::time::Duration;
 pub(crate) use tenure_tests::loopback::free_ports;
 
 /// Longer than any step takes, even on a busy machine.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The program with these arguments.
 pub(crate) fn tenure(words: &[&str]) -> Command {
@@ -68,7 +68,7 @@ impl RunningProcess {
     pub(crate) fn lines_until(&mut self, part: &str) -> Vec<String> {
         let mut seen = Vec::new();
         loop {
-            let Ok(line) = self.lines.recv_timeout(PATIENCE) else {
+            let Ok(line) = self.lines.recv_timeout(TIMEOUT) else {
                 let mut errors = String::new();
                 if matches!(self.child.try_wait(), Ok(Some(_)))
                     && let Some(stderr) = &mut self.child.stderr

@@ -186,10 +186,10 @@ fn the_tls_of_development_servers_is_not_ignored_for_others() {
 /// With a token key the command line tries TLS first.
 #[test]
 fn an_operator_with_the_token_key_causes_no_warning_at_a_server_without_tls() {
-    let mut members = Members::found(1);
+    let mut members = Members::bootstrap(1);
     let listed = output(&["ls", "--root", text(&members.config_file(1))]);
     assert!(listed.status.success(), "{listed:?}");
     members.signal(1, Signal::TERM);
-    let (_, log) = members.ended(1);
+    let (_, log) = members.wait_for_exit(1);
     assert!(!log.contains("closing the connection"), "{log}");
 }

@@ -49,7 +49,7 @@ pub(crate) fn fails(folder: &Path, line: &str) -> String {
 
 /// The command that begins with `start`. It ends at a backquote, or with its sentence or its line.
 #[track_caller]
-pub(crate) fn suggested<'m>(message: &'m str, start: &str) -> &'m str {
+pub(crate) fn suggested_command<'m>(message: &'m str, start: &str) -> &'m str {
     let rest = &message[message.find(start).expect(message)..];
     let ends = ["`", "\n", ". "].into_iter();
     &rest[..ends.filter_map(|end| rest.find(end)).min().expect(message)]
@@ -57,11 +57,11 @@ pub(crate) fn suggested<'m>(message: &'m str, start: &str) -> &'m str {
 
 /// Runs the command that `doctor` suggests for a problem, which must then be gone.
 #[track_caller]
-fn follow_doctor(folder: &Path, flags: &str, problem: &str, start: &str) -> String {
+fn apply_doctor_advice(folder: &Path, flags: &str, problem: &str, start: &str) -> String {
     let doctor = || printed(&run(folder, &format!("tenure doctor {flags}")));
     let found = doctor();
     let (_, advice) = found.split_once(problem).expect(&found);
-    let answer = succeeds(folder, suggested(advice, start));
+    let answer = succeeds(folder, suggested_command(advice, start));
     wait_until("the problem is gone", || {
         let found = doctor();
         assert!(found.contains("✓ ok"), "{found}");
@@ -87,7 +87,7 @@ impl SecureServer {
         command.args(["--port", &port.to_string()]);
         let mut server = RunningProcess::run(command.current_dir(&folder).stderr(Stdio::piped()));
         let banner = server.line_with("Take a lock:") + "\n";
-        succeeds(folder.path(), suggested(&banner, "tenure acquire"));
+        succeeds(folder.path(), suggested_command(&banner, "tenure acquire"));
         Self {
             _server: server,
             folder,
@@ -115,7 +115,7 @@ fn an_admin_can_paste_the_command_in_a_refusal() {
     ] {
         let request = format!("TENURE_API_KEY={user} tenure {request}");
         let refusal = fails(here, &request);
-        let advice = suggested(&refusal, "tenure user allow");
+        let advice = suggested_command(&refusal, "tenure user allow");
         assert!(advice.contains(permission), "{advice}");
         assert!(refusal.contains(" (forbidden); an admin"), "{refusal}");
         succeeds(here, &format!("TENURE_API_KEY={admin} {advice}"));
@@ -131,14 +131,17 @@ fn a_missing_zone_user_or_login_is_created_as_advised() {
     for (request, zone) in [("acquire a", "east"), ("sessions", "west")] {
         let request = format!("tenure {request} --zone {zone} {ROOT}");
         let refusal = fails(here, &request);
-        assert!(!succeeds(here, suggested(&refusal, "tenure zone ls")).contains(zone));
-        succeeds(here, suggested(&refusal, &format!("tenure zone {zone}")));
+        assert!(!succeeds(here, suggested_command(&refusal, "tenure zone ls")).contains(zone));
+        succeeds(
+            here,
+            suggested_command(&refusal, &format!("tenure zone {zone}")),
+        );
         succeeds(here, &request);
     }
 
     let allow = format!("tenure user allow 'ci job' 'lock *' --max-locks 100 --rate 20 {ROOT}");
     let warning = printed(&run(here, &allow));
-    let key = succeeds(here, suggested(&warning, "tenure user add"));
+    let key = succeeds(here, suggested_command(&warning, "tenure user add"));
     let users = succeeds(here, &format!("tenure user ls {ROOT}"));
     assert!(
         users.contains("lock * (at most 100 locks, 20/s)"),
@@ -150,7 +153,7 @@ fn a_missing_zone_user_or_login_is_created_as_advised() {
         server.port + 1
     );
     let refusal = fails(here, &request);
-    let login = suggested(&refusal, "tenure login");
+    let login = suggested_command(&refusal, "tenure login");
     succeeds(here, &format!("echo {key} | {login}"));
     succeeds(here, &request.replace("500ms", "20s"));
 }
@@ -161,7 +164,7 @@ fn the_fix_of_doctor_opens_a_zone() {
     let here = server.folder.path();
     let operate = |words: &str| succeeds(here, &format!("tenure {words} {ROOT}"));
     operate("zone default state=frozen");
-    follow_doctor(here, ROOT, "it is frozen", "tenure zone");
+    apply_doctor_advice(here, ROOT, "it is frozen", "tenure zone");
     operate("acquire a");
 }
 
@@ -175,9 +178,9 @@ fn the_fixes_of_doctor_repair_the_key_file() {
     );
     fs::write(here.join("t.toml"), config).expect("there is room");
     let flags = "--config t.toml";
-    follow_doctor(here, flags, "no valid token key", "tenure token-key");
+    apply_doctor_advice(here, flags, "no valid token key", "tenure token-key");
     fs::set_permissions(here.join("my key"), Permissions::from_mode(0o644)).expect("it exists");
-    follow_doctor(here, flags, "may read or write", "chmod");
+    apply_doctor_advice(here, flags, "may read or write", "chmod");
 }
 
 #[test]
@@ -195,16 +198,16 @@ fn a_drained_and_a_dead_server_are_repaired_as_advised() {
     };
     wait_until("all know the leader", || (1..=3).all(knows_leader));
     succeeds(here, &format!("tenure member drain {other} {flags}"));
-    follow_doctor(here, &flags, "is draining", "tenure member undrain");
+    apply_doctor_advice(here, &flags, "is draining", "tenure member undrain");
 
     members.kill(other);
     let problem = format!("server {other} does not answer");
-    let join = follow_doctor(here, &flags, &problem, "tenure member replace");
+    let join = apply_doctor_advice(here, &flags, &problem, "tenure member replace");
     let listen = format!("127.0.0.1:{}", free_ports());
     let join = join.replace("--data DIR", "--data new");
     let join = join.replace("127.0.0.1:PORT", &listen);
     let join = join.replace("--token-key FILE", "--token-key token.key");
-    members.start_by(other, &mut shell(here, &format!("exec {join}")));
+    members.start_with(other, &mut shell(here, &format!("exec {join}")));
     wait_until("the new server votes", || {
         let found = printed(&run(here, &format!("tenure doctor {flags}")));
         found.contains("3 of 3 voters answer")
@@ -226,12 +229,12 @@ fn a_member_is_down_if_another_server_answers_at_its_address() {
     succeeds(here, &format!("tenure member add {addresses} {flags}"));
 
     let mut http = Http::connect(members.http(1), PATIENCE).expect("it listens");
-    let answer = http.ask("GET", "/v1/servers", &[], PATIENCE);
+    let answer = http.request("GET", "/v1/servers", &[], PATIENCE);
     let second = answer.expect("it answers").json()["servers"][1].take();
     assert_eq!(second["error"], "server 1 answers at its address");
     assert_eq!(second.get("status"), None);
     let listed = succeeds(here, &format!("tenure member ls {flags} | tr -s ' '"));
     assert!(listed.contains("\n2 down "), "{listed}");
     let problem = "server 2 does not answer";
-    follow_doctor(here, &flags, problem, "tenure member remove");
+    apply_doctor_advice(here, &flags, problem, "tenure member remove");
 }

@@ -12,7 +12,7 @@ use std::time::Duration;
 use tempfile::TempDir;
 use tenure_tests::process::Process;
 
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A service manager, with all lines that it has got.
 struct Manager {
@@ -40,7 +40,7 @@ impl Manager {
 
     fn new(address: &SocketAddr, name: String) -> Self {
         let socket = UnixDatagram::bind_addr(address).expect("the name is free");
-        socket.set_read_timeout(Some(PATIENCE)).expect("it is open");
+        socket.set_read_timeout(Some(TIMEOUT)).expect("it is open");
         Self {
             socket,
             name,
@@ -84,7 +84,11 @@ fn serve(folder: &Path, words: &str, socket: &str) -> Process {
 
 fn stop(mut server: Process) {
     server.signal(Signal::TERM);
-    assert!(server.end(PATIENCE).success(), "{}", server.output());
+    assert!(
+        server.wait_for_exit(TIMEOUT).success(),
+        "{}",
+        server.output()
+    );
 }
 
 #[test]
@@ -172,7 +176,7 @@ fn a_server_that_can_not_open_its_data_is_never_ready() {
     let (folder, port) = (tempfile::tempdir().expect("there is room"), free_ports());
     let mut manager = Manager::at_path(&folder);
     let mut server = manager.start(&folder, &format!("--data d --listen 127.0.0.1:{port}"));
-    assert_eq!(server.end(PATIENCE).code(), Some(78));
+    assert_eq!(server.wait_for_exit(TIMEOUT).code(), Some(78));
     manager.expect("STOPPING=1");
     assert_eq!(manager.count("READY=1"), 0);
 }
@@ -202,7 +206,7 @@ fn a_server_runs_although_its_manager_can_not_be_reached() {
         let words = format!("--dev --port {}", free_ports());
         let server = serve(folder.path(), &words, socket);
         for text in ["systemd can't be notified", "Take a lock"] {
-            server.line(PATIENCE, text, |line| line.contains(text).then_some(()));
+            server.wait_for_line(TIMEOUT, text, |line| line.contains(text).then_some(()));
         }
         stop(server);
     }

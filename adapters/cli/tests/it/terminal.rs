@@ -9,7 +9,7 @@ use std::sync::mpsc::{Receiver, channel};
 use std::time::Duration;
 
 /// Longer than any step takes, even on a busy machine.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Leaves the alternate screen on which `top` draws.
 pub(crate) const RESTORED: &str = "\x1b[?1049l";
@@ -71,7 +71,7 @@ impl Terminal {
                 let rest = self.unseen.split_off(at + text.len());
                 return std::mem::replace(&mut self.unseen, rest);
             }
-            let more = self.drawn.recv_timeout(PATIENCE);
+            let more = self.drawn.recv_timeout(TIMEOUT);
             let more = more.unwrap_or_else(|_| panic!("no {text:?} in {:?}", self.unseen));
             self.unseen += &more;
         }
@@ -105,7 +105,7 @@ impl Terminal {
     }
 
     /// Waits for the end of the process, which must restore the terminal.
-    pub(crate) fn ended(&mut self) -> ExitStatus {
+    pub(crate) fn wait_for_exit(&mut self) -> ExitStatus {
         self.wait_for(CURSOR);
         self.wait_for(RESTORED);
         let status = self.child.wait().expect("it is a child");

@@ -9,13 +9,13 @@ use std::process::Stdio;
 /// A server with a client that waits for `busy`, and none for `quiet`.
 fn contended() -> Service {
     let service = Service::start();
-    service.good(&["acquire", "busy", "--holder", "cron@host-7"]);
-    service.good(&["acquire", "quiet", "--holder", "web@host-8"]);
+    service.run_ok(&["acquire", "busy", "--holder", "cron@host-7"]);
+    service.run_ok(&["acquire", "quiet", "--holder", "web@host-8"]);
     let words = ["acquire", "busy", "--holder", "late", "--wait", "60s"];
     let mut waits = service.command(&words);
     let mut waits = waits.stdout(Stdio::null()).spawn().expect("it runs");
     wait_until("a client waits", || {
-        service.good(&["queue"]).contains("late")
+        service.run_ok(&["queue"]).contains("late")
     });
     std::thread::spawn(move || waits.wait());
     service
@@ -37,7 +37,7 @@ fn it_answers_keys_and_gives_the_terminal_back() {
     signal("-WINCH", terminal.id());
     terminal.wait_for("\x1b[8;1H"); // the keys are in the last line
     terminal.press("q");
-    assert!(terminal.ended().success());
+    assert!(terminal.wait_for_exit().success());
 }
 
 #[test]
@@ -47,18 +47,18 @@ fn it_gives_the_terminal_back_when_it_is_stopped() {
         let mut terminal = Terminal::run(&mut service.command(&["top"]));
         terminal.wait_for("cron@host-7");
         signal(name, terminal.id());
-        assert!(terminal.ended().success());
+        assert!(terminal.wait_for_exit().success());
     }
     let mut terminal = Terminal::run(&mut service.command(&["top"]));
     terminal.wait_for("cron@host-7");
     terminal.press("\x03"); // Ctrl-C is a key here
-    assert!(terminal.ended().success());
+    assert!(terminal.wait_for_exit().success());
 }
 
 #[test]
 fn without_a_terminal_it_prints_one_picture() {
     let service = contended();
-    let shown = service.good(&["top"]);
+    let shown = service.run_ok(&["top"]);
     let lines: Vec<&str> = shown.lines().collect();
     assert!(lines[0].starts_with("server 1 leads, 1 of 1 up"), "{shown}");
     assert!(lines[4].starts_with("WAIT  LONGEST  HELD"), "{shown}");

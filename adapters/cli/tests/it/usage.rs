@@ -5,7 +5,7 @@ use crate::commands::Service;
 #[test]
 fn usual_verbs_and_leading_options_work() {
     let service = Service::start();
-    let good = |line: &str| service.good(&Vec::from_iter(line.split(' ')));
+    let good = |line: &str| service.run_ok(&Vec::from_iter(line.split(' ')));
     good("zone shop locks=7");
     good("user add ann");
     good("--zone shop acquire till");
@@ -28,7 +28,7 @@ fn usual_verbs_and_leading_options_work() {
 #[test]
 fn a_user_gets_several_permissions_and_sees_them() {
     let service = Service::start();
-    let key = service.good(&["user", "add", "ci", "--allow=lock a", "--allow=read b"]);
+    let key = service.run_ok(&["user", "add", "ci", "--allow=lock a", "--allow=read b"]);
     let whoami = |key: &str| {
         let mut command = service.command(&["whoami"]);
         command.env("TENURE_ROOT", service.file("missing"));
@@ -55,7 +55,7 @@ fn the_session_of_a_lock_has_the_name_of_its_holder() {
     let list = [env!("CARGO_BIN_EXE_tenure"), "sessions"];
     assert!(
         service
-            .good(&[&lock[..], &list].concat())
+            .run_ok(&[&lock[..], &list].concat())
             .contains("nightly")
     );
 }

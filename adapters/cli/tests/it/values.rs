@@ -9,7 +9,7 @@ fn a_list_and_a_token_are_read_as_they_are_pasted() {
     let both = format!("127.0.0.1:9, {}\r", service.endpoint);
     let listed = tenure(&["ls", "--endpoints", &both]).output();
     assert!(listed.expect("the binary runs").status.success());
-    let token = service.good(&["acquire", "a"]);
+    let token = service.run_ok(&["acquire", "a"]);
     let quoted = format!("\"{}\"\r", token.trim_end());
     let mut renew = service.command(&["renew", "a"]);
     let renewed = renew.env("TENURE_TOKEN", quoted).output();
@@ -20,8 +20,8 @@ fn a_list_and_a_token_are_read_as_they_are_pasted() {
         told.contains("ttl=3600 has no unit: it means 3600ms"),
         "{told}"
     );
-    service.good(&["member", "invite", "ttl=3600s"]);
-    let members = service.good(&["member", "ls"]);
+    service.run_ok(&["member", "invite", "ttl=3600s"]);
+    let members = service.run_ok(&["member", "ls"]);
     assert!(
         members.contains("for 35") || members.contains("for 3600 s"),
         "{members}"
@@ -95,7 +95,7 @@ fn a_refusal_says_what_to_write_and_no_secret() {
 #[test]
 fn an_empty_variable_counts_as_unset() {
     let service = Service::start();
-    let token = service.good(&["acquire", "a"]);
+    let token = service.run_ok(&["acquire", "a"]);
     let (fence, _) = token.split_once('.').expect("the fence is first");
     let missing = service.file("missing.toml");
     for (words, code) in [

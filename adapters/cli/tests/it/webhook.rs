@@ -45,11 +45,13 @@ fn run(members: &Members, words: &str) {
 
 fn get(members: &Members, path: &str) -> (u16, String) {
     let mut http = Http::connect(members.http(1), PATIENCE).expect("it listens");
-    let answer = http.ask("GET", path, &[], PATIENCE).expect("it answers");
+    let answer = http
+        .request("GET", path, &[], PATIENCE)
+        .expect("it answers");
     (answer.status, answer.body)
 }
 
-fn counted(members: &Members, result: &str) -> u64 {
+fn notification_count(members: &Members, result: &str) -> u64 {
     let series = format!("tenure_notifications_total{{result=\"{result}\"}} ");
     let (_, text) = get(members, "/metrics");
     let count = text.lines().find_map(|line| line.strip_prefix(&series));
@@ -60,19 +62,19 @@ fn is_ready(body: &Value) -> bool {
     body["ready"] == true
 }
 
-fn because(text: &str) -> impl Fn(&Value) -> bool {
+fn is_unready_because(text: &str) -> impl Fn(&Value) -> bool {
     move |body| {
         let reason = body["reason"].as_str().unwrap_or_default();
         body["ready"] == false && reason.contains(text)
     }
 }
 
-fn order(body: &Value) -> [u64; 2] {
+fn sequence_of(body: &Value) -> [u64; 2] {
     ["boot", "sequence"].map(|field| body[field].as_u64().expect("it is a number"))
 }
 
-fn says(process: &Process, text: &str) {
-    process.line(PATIENCE, text, |line| line.contains(text).then_some(()));
+fn wait_for_line(process: &Process, text: &str) {
+    process.wait_for_line(PATIENCE, text, |line| line.contains(text).then_some(()));
 }
 
 /// The first block of the manual's section in this language.
@@ -95,8 +97,8 @@ fn a_server_posts_what_the_manual_shows_and_never_logs_its_token() {
     );
     write(&members, "notify.token", "\u{feff}first-secret\r\n");
     let mut command = members.command(1);
-    members.start_by(1, command.arg("--bootstrap").env("TENURE_LOG", "debug"));
-    let mut posted = receiver.until(|posted| is_ready(&posted.body));
+    members.start_with(1, command.arg("--bootstrap").env("TENURE_LOG", "debug"));
+    let mut posted = receiver.accept_until(|posted| is_ready(&posted.body));
     let (head, body) = (&posted.head, &posted.body);
     assert!(head.starts_with("POST /tenure HTTP/1.1\r\n"), "{head}");
     assert_eq!(header(head, "Host"), url.strip_prefix("http://"));
@@ -116,8 +118,8 @@ fn a_server_posts_what_the_manual_shows_and_never_logs_its_token() {
 
     write(&members, "notify.token", "second-secret");
     posted.answer("HTTP/1.1 401 Unauthorized");
-    receiver.until(|posted| posted.head.contains("Bearer second-secret\r\n"));
-    says(members.process(1), WARNING);
+    receiver.accept_until(|posted| posted.head.contains("Bearer second-secret\r\n"));
+    wait_for_line(members.process(1), WARNING);
     assert!(!members.output().contains("-secret"));
 }
 
@@ -131,16 +133,16 @@ fn each_change_is_posted_without_waiting_for_the_interval() {
     run(&members, "zone prod state=frozen");
     let zones = json!([{"name": "default", "state": "open"}, {"name": "prod", "state": "frozen"}]);
     receiver.accept(|body| body["zones"] == zones);
-    members.operate(&["set", "1", "location=au.perth"], &[]);
+    members.run_member_command(&["set", "1", "location=au.perth"], &[]);
     receiver.accept(|body| body["location"] == "au.perth");
-    members.operate(&["drain", "1"], &[]);
-    receiver.accept(because("drain"));
+    members.run_member_command(&["drain", "1"], &[]);
+    receiver.accept(is_unready_because("drain"));
     assert_eq!(get(&members, "/readyz").0, 503);
-    members.operate(&["undrain", "1"], &[]);
+    members.run_member_command(&["undrain", "1"], &[]);
     receiver.accept(is_ready);
     members.kill(2);
     members.kill(3);
-    receiver.accept(because("no quorum"));
+    receiver.accept(is_unready_because("no quorum"));
     members.start(2);
     receiver.accept(is_ready);
 }
@@ -151,14 +153,14 @@ fn a_quorum_only_server_is_not_ready_for_clients() {
     let mut members = cluster(3, &receiver, "every = \"100ms\"");
     members.start_all();
     let first = receiver.accept(is_ready);
-    members.operate(&["promote", "1", "--quorum-only"], &[]);
-    receiver.accept(|body| order(body)[0] > order(&first)[0]);
+    members.run_member_command(&["promote", "1", "--quorum-only"], &[]);
+    receiver.accept(|body| sequence_of(body)[0] > sequence_of(&first)[0]);
     wait_until("it is ready to vote", || get(&members, "/readyz").0 == 200);
     // These span a check of its readiness.
     while !receiver.is_silent() {}
     for _ in 0..6 {
         let body = receiver.accept(|_| true);
-        assert!(because("quorum-only")(&body), "{body}");
+        assert!(is_unready_because("quorum-only")(&body), "{body}");
     }
 }
 
@@ -168,22 +170,22 @@ fn the_state_is_repeated_and_ordered_across_a_crash() {
     let mut members = cluster(1, &receiver, "every = \"100ms\"");
     members.start(1);
     let before = [(); 3].map(|()| receiver.accept(is_ready));
-    assert!(before.is_sorted_by(|one, next| order(one) < order(next)));
+    assert!(before.is_sorted_by(|one, next| sequence_of(one) < sequence_of(next)));
     members.kill(1);
     members.start(1);
     let after = receiver.accept(|body| body["boot"] != before[2]["boot"]);
-    assert!(order(&after) > order(&before[2]), "{after}");
+    assert!(sequence_of(&after) > sequence_of(&before[2]), "{after}");
     assert_eq!(after["incarnation"], before[2]["incarnation"]);
     receiver.accept(is_ready);
     let stopped = Instant::now();
     members.signal(1, Signal::TERM);
-    let mut last = receiver.until(|posted| because("stops")(&posted.body));
+    let mut last = receiver.accept_until(|posted| is_unready_because("stops")(&posted.body));
     last.answer("HTTP/1.1 503 Busy");
     // The server has only two seconds for its last message.
     if stopped.elapsed() < Duration::from_secs(1) {
-        receiver.accept(because("stops"));
+        receiver.accept(is_unready_because("stops"));
     }
-    assert_eq!(members.ended(1).0, Some(0));
+    assert_eq!(members.wait_for_exit(1).0, Some(0));
 }
 
 #[test]
@@ -191,19 +193,19 @@ fn failures_are_retried_more_and_more_slowly_counted_and_logged_once() {
     let receiver = Receiver::start(None);
     let mut members = cluster(1, &receiver, "every = \"1h\"");
     members.start(1);
-    let mut posted = receiver.until(|posted| is_ready(&posted.body));
-    let (began, delivered) = (Instant::now(), counted(&members, "delivered"));
+    let mut posted = receiver.accept_until(|posted| is_ready(&posted.body));
+    let (began, delivered) = (Instant::now(), notification_count(&members, "delivered"));
     for line in ["HTTP/1.1 500 No", "HTTP/1.1 302 Found", "SSH-2.0", ""] {
         posted.answer(line);
         drop(posted);
         posted = receiver.next();
     }
     assert!(began.elapsed() >= Duration::from_millis(100 + 200 + 400 + 800));
-    assert!(counted(&members, "failed") >= 4);
+    assert!(notification_count(&members, "failed") >= 4);
     // The connection stays open.
     posted.answer("HTTP/1.1 100 Continue\r\n\r\nHTTP/1.0 200 OK");
-    says(members.process(1), "the webhook is notified again");
-    assert!(counted(&members, "delivered") > delivered);
+    wait_for_line(members.process(1), "the webhook is notified again");
+    assert!(notification_count(&members, "delivered") > delivered);
     let log = members.output();
     assert_eq!(log.matches(WARNING).count(), 1, "{log}");
     assert!(
@@ -218,19 +220,19 @@ fn a_hanging_receiver_delays_neither_clients_nor_newer_states_nor_the_end() {
     let mut members = cluster(1, &receiver, "every = \"1h\"");
     let began = Instant::now();
     members.start(1);
-    let _ready = receiver.until(|posted| is_ready(&posted.body));
+    let _ready = receiver.accept_until(|posted| is_ready(&posted.body));
     run(&members, "acquire a");
     run(&members, "zone prod locks=5");
     let has_zone = |posted: &PendingPost| posted.body["zones"][1]["name"] == "prod";
-    let _newer = receiver.until(has_zone);
-    let timeouts = counted(&members, "failed");
+    let _newer = receiver.accept_until(has_zone);
+    let timeouts = notification_count(&members, "failed");
     assert!(timeouts == 0 || began.elapsed() >= Duration::from_secs(5));
     let again = receiver.next();
     assert!(has_zone(&again), "the older state is gone");
-    says(members.process(1), "in time");
+    wait_for_line(members.process(1), "in time");
     members.signal(1, Signal::TERM);
-    let _last = receiver.until(|posted| because("stops")(&posted.body));
-    assert_eq!(members.ended(1).0, Some(0));
+    let _last = receiver.accept_until(|posted| is_unready_because("stops")(&posted.body));
+    assert_eq!(members.wait_for_exit(1).0, Some(0));
     assert!(receiver.is_silent(), "it did not wait for a timeout");
 }
 
@@ -270,7 +272,7 @@ fn the_certificate_of_a_receiver_is_checked() {
         ),
         (ours.receiver("127.0.0.1", 2000), "expired"),
     ] {
-        says(&start(&receiver, "127.0.0.1", &with_ca), why);
+        wait_for_line(&start(&receiver, "127.0.0.1", &with_ca), why);
         assert!(receiver.is_silent());
     }
 }
@@ -291,7 +293,7 @@ fn a_self_signed_certificate_is_its_own_ca_file_if_it_is_made_as_advised() {
         (receiver, Process::start(&mut command))
     };
     let (receiver, server) = start(IsCa::Ca(BasicConstraints::Unconstrained));
-    says(&server, "-addext basicConstraints=critical,CA:FALSE");
+    wait_for_line(&server, "-addext basicConstraints=critical,CA:FALSE");
     assert!(receiver.is_silent());
     let (receiver, _server) = start(IsCa::ExplicitNoCa);
     receiver.accept(is_ready);
@@ -307,7 +309,8 @@ fn each_development_server_posts_its_own_state() {
     command.args(["--notify-every", "200ms", "--notify-token-file", "token"]);
     let _servers = Process::start(&mut command);
     for member in [1, 2] {
-        let mut posted = receiver.until(|it| is_ready(&it.body) && it.body["member"] == member);
+        let mut posted =
+            receiver.accept_until(|it| is_ready(&it.body) && it.body["member"] == member);
         assert_eq!(header(&posted.head, "Authorization"), Some("Bearer secret"));
         posted.answer("HTTP/1.1 200 OK");
     }

@@ -99,7 +99,7 @@ impl Receiver {
     }
 
     /// Accepts all messages before the first one that `is_it`, and returns that without an answer.
-    pub(crate) fn until(&self, is_it: impl Fn(&PendingPost) -> bool) -> PendingPost {
+    pub(crate) fn accept_until(&self, is_it: impl Fn(&PendingPost) -> bool) -> PendingPost {
         let until = Instant::now() + PATIENCE;
         loop {
             let mut posted = self.next();
@@ -113,7 +113,7 @@ impl Receiver {
 
     /// Accepts all messages up to the first one whose body `is_it`, and returns that body.
     pub(crate) fn accept(&self, is_it: impl Fn(&Value) -> bool) -> Value {
-        let mut posted = self.until(|posted| is_it(&posted.body));
+        let mut posted = self.accept_until(|posted| is_it(&posted.body));
         posted.answer("HTTP/1.1 204 No Content");
         posted.body
     }

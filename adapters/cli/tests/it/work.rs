@@ -23,7 +23,7 @@ fn worker(service: &Service, line: &str, script: &str) -> RunningProcess {
 
 /// The state and the attempts of each item of the queue `jobs`.
 fn states(service: &Service) -> Value {
-    let items = service.values("items jobs").into_iter();
+    let items = service.json_values("items jobs").into_iter();
     items
         .map(|item| json!([item["state"], item["attempts"]]))
         .collect()
@@ -32,20 +32,22 @@ fn states(service: &Service) -> Value {
 #[test]
 fn a_worker_gets_the_items_in_order_with_their_data() {
     let service = Service::start();
-    let first = service.values(r#"push jobs name="a" --data old"#).remove(0);
-    let replaced = service.line(r#"push jobs name="a" --data one --replace"#);
+    let first = service
+        .json_values(r#"push jobs name="a" --data old"#)
+        .remove(0);
+    let replaced = service.run_line(r#"push jobs name="a" --data one --replace"#);
     assert!(replaced.starts_with("Replaced"), "{replaced}");
-    service.line(r#"push jobs name="b" --data two"#);
-    service.line(r#"push jobs name="c" --data urgent --priority 9"#);
-    service.line(r#"push jobs name="d" --data later --delay 1h"#);
-    assert_eq!(service.values("items")[0]["depth"], 4);
-    assert!(service.line("top").contains("\njobs   4 "));
+    service.run_line(r#"push jobs name="b" --data two"#);
+    service.run_line(r#"push jobs name="c" --data urgent --priority 9"#);
+    service.run_line(r#"push jobs name="d" --data later --delay 1h"#);
+    assert_eq!(service.json_values("items")[0]["depth"], 4);
+    assert!(service.run_line("top").contains("\njobs   4 "));
     assert_eq!(
-        service.values(r#"items jobs --selector name="b""#)[0]["data"],
+        service.json_values(r#"items jobs --selector name="b""#)[0]["data"],
         "two"
     );
     assert_eq!(
-        service.line("work jobs --once --order priority -- cat"),
+        service.run_line("work jobs --once --order priority -- cat"),
         "urgent"
     );
 
@@ -62,7 +64,7 @@ fn a_worker_gets_the_items_in_order_with_their_data() {
     );
     assert_eq!(drained.status.code(), Some(73));
     assert_eq!(states(&service), json!([["delayed", 0]]));
-    service.fails("work jobs --once --wait 50ms -- true", 73, "no item");
+    service.assert_fails("work jobs --once --wait 50ms -- true", 73, "no item");
 }
 
 #[test]
@@ -73,11 +75,11 @@ fn data_of_any_bytes_arrives_and_need_not_be_read() {
         Vec::from_iter((0..=255).cycle().take(16 << 10)),
     );
     fs::write(&file, &data).expect("there is room");
-    service.line(&format!("push jobs --data @{file}"));
+    service.run_line(&format!("push jobs --data @{file}"));
     let mut push = service.command(&words("push jobs --data @-"));
     let pushed = push.stdin(File::open(&file).expect("it is there")).output();
     assert!(pushed.expect("it runs").status.success());
-    service.line("work jobs --once -- true");
+    service.run_line("work jobs --once -- true");
     assert_eq!(service.run(&words("work jobs --once -- cat")).stdout, data);
     assert_eq!(states(&service), json!([]));
 }
@@ -109,48 +111,50 @@ fn a_push_warns_of_input_that_it_does_not_read() {
 #[test]
 fn a_failed_item_is_retried_and_then_kept_for_an_operator() {
     let service = Service::start();
-    let item = service.values("push jobs --attempts 2").remove(0);
+    let item = service.json_values("push jobs --attempts 2").remove(0);
     let id = item["item"].as_str().expect("it is text");
-    service.fails("work jobs -- ./missing", 127, "./missing");
+    service.assert_fails("work jobs -- ./missing", 127, "./missing");
     assert_eq!(states(&service), json!([["waiting", 0]]));
     let first = "in attempt 1 with exit status 1; the next one is in 1 s";
-    service.fails("work jobs --once -- false", 1, first);
-    service.fails("work jobs --once -- false", 1, "no attempts left");
-    service.line("push jobs --delay 1h");
-    assert_eq!(service.values("items jobs --failed").len(), 1);
-    service.line(&format!("items jobs --retry {id}"));
+    service.assert_fails("work jobs --once -- false", 1, first);
+    service.assert_fails("work jobs --once -- false", 1, "no attempts left");
+    service.run_line("push jobs --delay 1h");
+    assert_eq!(service.json_values("items jobs --failed").len(), 1);
+    service.run_line(&format!("items jobs --retry {id}"));
     assert_eq!(states(&service), json!([["waiting", 0], ["delayed", 0]]));
-    service.line(&format!("items jobs --drop {id}"));
-    service.fails(&format!("items jobs --drop {id}"), 1, "no such item");
+    service.run_line(&format!("items jobs --drop {id}"));
+    service.assert_fails(&format!("items jobs --drop {id}"), 1, "no such item");
 }
 
 #[test]
 fn selectors_taints_and_limits_keep_items_from_a_worker() {
     let service = Service::start();
-    service.line(r#"push jobs name="a" --data first"#);
-    service.fails(
+    service.run_line(r#"push jobs name="a" --data first"#);
+    service.assert_fails(
         r#"work jobs -w 0s --selector name="b" -- cat"#,
         73,
         "no item",
     );
-    service.line(r#"write {_queue="jobs",name="a"} --taints slow="yes""#);
-    service.fails("work jobs -w 0s -- cat", 73, "no item");
-    service.line(r#"limit add pause --group _queue="jobs" --max 0"#);
-    assert_eq!(service.values("items")[0]["ready"], 1);
+    service.run_line(r#"write {_queue="jobs",name="a"} --taints slow="yes""#);
+    service.assert_fails("work jobs -w 0s -- cat", 73, "no item");
+    service.run_line(r#"limit add pause --group _queue="jobs" --max 0"#);
+    assert_eq!(service.json_values("items")[0]["ready"], 1);
     assert!(
         service
-            .line(r#"show {_queue="jobs",name="a"}"#)
+            .run_line(r#"show {_queue="jobs",name="a"}"#)
             .contains("slow")
     );
-    service.fails(
+    service.assert_fails(
         r#"explain --limits _queue="jobs",name="a""#,
         1,
         "limit pause allows 0",
     );
     let mut tolerant = worker(&service, r#"work jobs --tolerates slow="yes""#, "cat; echo");
-    wait_until("it waits", || service.values("items")[0]["workers"] == 1);
+    wait_until("it waits", || {
+        service.json_values("items")[0]["workers"] == 1
+    });
     assert_eq!(states(&service), json!([["waiting", 0]]));
-    service.line("limit rm pause");
+    service.run_line("limit rm pause");
     tolerant.line_with("first");
     assert!(tolerant.stop());
 }
@@ -158,8 +162,8 @@ fn selectors_taints_and_limits_keep_items_from_a_worker() {
 #[test]
 fn a_worker_that_is_asked_to_end_puts_its_item_back_and_takes_no_other() {
     let service = Service::start();
-    service.line(r#"push jobs name="a""#);
-    service.line(r#"push jobs name="b""#);
+    service.run_line(r#"push jobs name="a""#);
+    service.run_line(r#"push jobs name="b""#);
     for send in [signal, signal_group] {
         let mut worker = worker(&service, "work jobs", ENDLESS);
         worker.line_with("began");
@@ -179,11 +183,11 @@ fn a_worker_that_is_asked_to_end_puts_its_item_back_and_takes_no_other() {
 #[test]
 fn a_lost_item_and_a_killed_worker_end_the_command_and_count_as_attempts() {
     let service = Service::start();
-    service.line("push jobs --attempts 2");
+    service.run_line("push jobs --attempts 2");
     let mut worker = worker(&service, "work jobs", ENDLESS);
     let first = worker.line_with("began").replace("began ", "");
-    let fence = &service.values("items jobs")[0]["fence"];
-    service.line(&format!(
+    let fence = &service.json_values("items jobs")[0]["fence"];
+    service.run_line(&format!(
         r#"force-unlock {{_queue="jobs"}} --fence {fence} --reason test"#
     ));
     let second = worker.line_with("began").replace("began ", "");
@@ -208,7 +212,7 @@ fn a_worker_outlasts_a_restart_of_the_server() {
     let mut worker = RunningProcess::run(command.arg(script).stderr(errors));
     wait_until("it finds no server", || has_said("keeps trying"));
     service.start_server();
-    service.line("push jobs --data one");
+    service.run_line("push jobs --data one");
     worker.line_with("began one");
 
     service.kill_server();
@@ -217,11 +221,13 @@ fn a_worker_outlasts_a_restart_of_the_server() {
     service.start_server();
     wait_until("it is done", || states(&service) == json!([]));
 
-    service.line("push jobs --delay 1h");
-    wait_until("it waits", || service.values("items")[0]["workers"] == 1);
+    service.run_line("push jobs --delay 1h");
+    wait_until("it waits", || {
+        service.json_values("items")[0]["workers"] == 1
+    });
     service.kill_server();
     service.start_server();
-    service.line("push jobs --data two");
+    service.run_line("push jobs --data two");
     assert_eq!(worker.line_with("began"), "began two");
     assert!(worker.stop());
 }
@@ -232,12 +238,12 @@ fn a_worker_waits_again_after_its_wait_was_cancelled() {
     let service = Service::start();
     let mut worker = worker(&service, "work jobs", "echo began $(cat)");
     let ticket = || {
-        let shown = service.values(r#"show {_queue="jobs",_take="oldest"}"#);
+        let shown = service.json_values(r#"show {_queue="jobs",_take="oldest"}"#);
         shown[0]["waiters"][0]["ticket"].clone()
     };
     wait_until("it waits", || ticket().is_string());
-    service.good(&["cancel", ticket().as_str().expect("it is text")]);
-    service.line("push jobs --data one");
+    service.run_ok(&["cancel", ticket().as_str().expect("it is text")]);
+    service.run_line("push jobs --data one");
     assert_eq!(worker.line_with("began"), "began one");
     assert!(worker.stop());
 }

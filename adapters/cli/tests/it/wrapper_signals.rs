@@ -2,7 +2,7 @@
 //! killed.
 
 use crate::commands::{Service, is_alive, read, start_locked, token_of, wait_until};
-use crate::process_tree::{force_unlock, helper_of};
+use crate::process_tree::{find_descendant, force_unlock};
 use crate::runner::{RunningProcess, assert_fails, kill, signal, signal_group};
 use std::fs;
 use std::io::{BufRead as _, BufReader, Read as _};
@@ -12,7 +12,7 @@ use std::process::{Child, Command, Stdio};
 /// A shell loop that waits for signals.
 const LOOP: &str = "while :; do sleep 0.01; done";
 
-fn errors_of(locked: &mut Child) -> String {
+fn stderr_of(locked: &mut Child) -> String {
     let mut errors = String::new();
     let pipe = locked.stderr.as_mut().expect("it is piped");
     pipe.read_to_string(&mut errors).expect("it is text");
@@ -123,7 +123,7 @@ fn a_command_that_ends_slowly_is_killed_when_its_lock_is_lost_or_its_caller_says
     force_unlock(&service, "job");
     wait_until("it is killed", || !is_alive(&read(&pid)));
     assert_eq!(locked.wait().expect("it is a child").code(), Some(74));
-    let errors = errors_of(&mut locked);
+    let errors = stderr_of(&mut locked);
     assert!(errors.contains("the lock was lost"), "{errors}");
 
     fs::remove_file(&pid).expect("it is there");
@@ -132,7 +132,7 @@ fn a_command_that_ends_slowly_is_killed_when_its_lock_is_lost_or_its_caller_says
     wait_until("it runs", || !read(&pid).is_empty());
     signal("-TERM", locked.id());
     assert_eq!(locked.wait().expect("it is a child").code(), Some(137));
-    assert_eq!(service.good(&["show", "job"]), "job   free\n");
+    assert_eq!(service.run_ok(&["show", "job"]), "job   free\n");
 }
 
 /// The process that becomes the command exists while the wrapper waits for the lock.
@@ -140,13 +140,13 @@ fn a_command_that_ends_slowly_is_killed_when_its_lock_is_lost_or_its_caller_says
 fn a_command_that_waits_begins_though_it_was_stopped_and_waits_no_more_when_it_is_killed() {
     let service = Service::start();
     for (name, code) in [("-STOP", 5), ("-KILL", 73)] {
-        let token = token_of(&service.good(&["acquire", "job", "-o", "json"]));
+        let token = token_of(&service.run_ok(&["acquire", "job", "-o", "json"]));
         let mut locked = start_locked(&service, &["lock", "job"], "exit 5");
-        let command = || helper_of(locked.id(), "tenure-command");
+        let command = || find_descendant(locked.id(), "tenure-command");
         wait_until("it waits", || command().is_some());
         command().inspect(|pid| signal(name, *pid));
         if name == "-STOP" {
-            service.good(&["release", "job", "--token", &token]);
+            service.run_ok(&["release", "job", "--token", &token]);
         }
         assert_eq!(locked.wait().expect("it is a child").code(), Some(code));
     }
@@ -159,7 +159,7 @@ fn a_suspended_keeper_is_continued_and_renews_the_lock() {
     let script = format!("echo $$ >{pid}; exec sleep 600");
     let mut locked = start_locked(&service, &["lock", "job", "--ttl", "3s"], &script);
     wait_until("it runs", || !read(&pid).is_empty());
-    let keeper = helper_of(locked.id(), "tenure-keeper");
+    let keeper = find_descendant(locked.id(), "tenure-keeper");
     signal("-STOP", keeper.expect("it runs"));
     let held = service.run(&["acquire", "job", "--wait", "4s"]);
     assert_fails(&held, 124, &["the wait ended"]);
@@ -185,7 +185,7 @@ fn what_a_command_leaves_running_is_ended_and_told_or_stays() {
     let ran = service.run(&words);
     assert_eq!((ran.status.code(), &*ran.stderr), (Some(3), &b""[..]));
     let stays: u32 = read(&pid).parse().expect("it is a number");
-    assert_eq!(service.good(&["show", "job"]), "job   free\n");
+    assert_eq!(service.run_ok(&["show", "job"]), "job   free\n");
     signal("-KILL", stays); // fails if it is gone
 }
 
@@ -202,7 +202,7 @@ fn orphans_leave_no_zombies_while_the_command_runs() {
     let pids = read(&pids);
     let orphans: Vec<&str> = pids.lines().collect();
     let status = |pid: &&str| read(&format!("/proc/{pid}/status"));
-    let supervisor = helper_of(locked.id(), "tenure-supervisor");
+    let supervisor = find_descendant(locked.id(), "tenure-supervisor");
     let adopted = format!("\nPPid:\t{}\n", supervisor.expect("it runs"));
     wait_until("the supervisor adopts them", || {
         orphans.iter().all(|pid| status(pid).contains(&adopted))
@@ -224,7 +224,7 @@ fn messages_without_a_reader_change_nothing() {
     let pid = service.file("pid");
     let script = format!("sleep 60 & echo $! >{pid}; exit 3");
     for start in [r#"exec "$@" 2>&-"#, r#"exec "$@""#] {
-        service.good(&["acquire", "job", "--ttl", "1500ms"]);
+        service.run_ok(&["acquire", "job", "--ttl", "1500ms"]);
         let (_, dead) = std::io::pipe().expect("there is room");
         let mut shell = Command::new("sh");
         shell.args(["-c", start, "sh", env!("CARGO_BIN_EXE_tenure")]);
@@ -233,7 +233,7 @@ fn messages_without_a_reader_change_nothing() {
         let status = shell.stderr(dead).status().expect("it runs");
         assert_eq!(status.code(), Some(3), "{start}");
         assert!(!is_alive(&read(&pid)), "{start}");
-        assert_eq!(service.good(&["show", "job"]), "job   free\n");
+        assert_eq!(service.run_ok(&["show", "job"]), "job   free\n");
     }
 }
 
@@ -241,7 +241,7 @@ fn messages_without_a_reader_change_nothing() {
 #[test]
 fn what_a_wrapper_is_started_with_changes_nothing() {
     let service = Service::start();
-    service.good(&["acquire", "job", "--ttl", "1500ms"]);
+    service.run_ok(&["acquire", "job", "--ttl", "1500ms"]);
     // It ignores SIGHUP, as under nohup. The disk for its messages is full, and it has some since
     // it waits.
     let script = r#"trap '' CHLD HUP; exec "$@" 2>/dev/full"#;
@@ -250,7 +250,7 @@ fn what_a_wrapper_is_started_with_changes_nothing() {
     shell.args(["lock", "job", "--", "sh", "-c", "kill -HUP $$; exit 3"]);
     shell.env("TENURE_ENDPOINTS", &service.endpoint);
     assert_eq!(shell.status().expect("it runs").code(), Some(3));
-    assert_eq!(service.good(&["show", "job"]), "job   free\n");
+    assert_eq!(service.run_ok(&["show", "job"]), "job   free\n");
 }
 
 /// A program that takes SIGCHLD from a `signalfd` blocks it, and its children may inherit that.
@@ -264,7 +264,7 @@ fn a_wrapper_with_sigchld_blocked_notices_the_end_of_its_command() {
     let pid = locked.child.id().to_string();
     wait_until("the wrapper exits", || !is_alive(&pid));
     assert_eq!(locked.child.wait().expect("it is a child").code(), Some(3));
-    assert_eq!(service.good(&["show", "job"]), "job   free\n");
+    assert_eq!(service.run_ok(&["show", "job"]), "job   free\n");
 }
 
 #[test]
@@ -284,8 +284,8 @@ fn a_holder_is_called_by_its_program_and_not_by_what_it_was_told() {
 fn a_lock_that_was_lost_before_its_release_says_so() {
     let service = Service::start();
     let words = ["acquire", "job", "--ttl", "500ms", "-o", "json"];
-    let token = token_of(&service.good(&words));
-    service.good(&["acquire", "job", "--wait", "10s"]);
+    let token = token_of(&service.run_ok(&words));
+    service.run_ok(&["acquire", "job", "--wait", "10s"]);
     let release = service.run(&["release", "job", "--token", &token]);
     assert_fails(&release, 74, &["lost", "it expired"]);
 }

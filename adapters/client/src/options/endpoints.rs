@@ -5,8 +5,8 @@ use std::future::Future;
 use std::io;
 use std::pin::Pin;
 use std::sync::Arc;
-use tenure_core::base::values::{Address, AddressError, bare};
-use tenure_core::client::CONNECT_PATIENCE;
+use tenure_core::base::values::{Address, AddressError, trim_pasted};
+use tenure_core::client::CONNECT_TIMEOUT;
 use tenure_rt::net::{Dialer, Stream};
 
 /// The default port for native clients.
@@ -27,7 +27,7 @@ impl Options {
     ///
     /// The text is none of these.
     pub fn parse_endpoint(text: &str) -> Result<Address, AddressError> {
-        let text = bare(text);
+        let text = trim_pasted(text);
         let (port, rest) = match text.split_once("://") {
             Some((scheme, rest)) if scheme.eq_ignore_ascii_case("https") => (443, rest),
             Some((scheme, rest)) if scheme.eq_ignore_ascii_case("http") => (80, rest),
@@ -85,11 +85,11 @@ impl Endpoints {
         tracing::debug!(%endpoint, "connecting");
         self.dialed = server;
         let dialer = dialer.clone();
-        Box::pin(async move { dialer.dial(&endpoint, CONNECT_PATIENCE).await })
+        Box::pin(async move { dialer.dial(&endpoint, CONNECT_TIMEOUT).await })
     }
 
     /// The first bytes to send after the last dial has succeeded.
-    pub(crate) fn probe(&self) -> &'static [u8] {
+    pub(crate) fn probe_bytes(&self) -> &'static [u8] {
         match self.is_final.get(self.dialed) {
             Some(false) => Options::PORT_PROBE,
             Some(true) | None => &[],

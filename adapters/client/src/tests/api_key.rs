@@ -14,12 +14,12 @@ use tenure_rt::spawn;
 use tenure_rt::tls::{Authorities, Connector, LocalCertificate, OperatorCerts, Port, TlsAcceptor};
 
 /// What the client of the next connection proves.
-async fn proved(listener: &Listener) -> (Stream, Principal) {
+async fn accept_principal(listener: &Listener) -> (Stream, Principal) {
     let (me, member) = (NodeId::new(1), Member::default());
     let member = Member { node: me, ..member };
     let config = Config::new(ClusterId([1; 16]), me, vec![member]).expect("it is right");
     let (incoming, _) = listener.accept().await;
-    let mut stream = incoming.greet().await.expect("it is connected");
+    let mut stream = incoming.handshake().await.expect("it is connected");
     let (mut input, mut output) = (BytesMut::new(), BytesMut::new());
     let mut server = ServerConnection::new(Principal::Local, &config, &mut output);
     let mut asked = Vec::new();
@@ -28,7 +28,7 @@ async fn proved(listener: &Listener) -> (Stream, Principal) {
         written.expect("the client reads");
         let read = stream.read(&mut input).await;
         assert!(read.expect("the client asks") > 0, "it went away");
-        let taken = server.read(&config, &mut input, &mut asked, &mut output);
+        let taken = server.read_requests(&config, &mut input, &mut asked, &mut output);
         taken.expect("it is a request");
     }
     (stream, asked[0].request.principal)
@@ -38,8 +38,10 @@ async fn proved(listener: &Listener) -> (Stream, Principal) {
 #[test]
 fn a_running_client_uses_the_new_api_key_in_its_file_and_the_authority_that_it_names() {
     test(async {
-        let authorities = Authorities::of(&Secrets::new([1; 32])).expect("the key is good");
-        let server = LocalCertificate::server(&authorities, Vec::new()).expect("the key is good");
+        let authorities =
+            Authorities::from_secrets(&Secrets::new([1; 32])).expect("the key is good");
+        let server =
+            LocalCertificate::for_server(&authorities, Vec::new()).expect("the key is good");
         let any = SocketAddr::from(([127, 0, 0, 1], 0));
         let listener = Listener::bind(any).await.expect("a port is free");
         let address = listener.local_addr().expect("it listens").to_string();
@@ -47,23 +49,26 @@ fn a_running_client_uses_the_new_api_key_in_its_file_and_the_authority_that_it_n
         let listener = listener.with_tls(Some(acceptor));
         let file = std::env::temp_dir().join(format!("tenure-api-key-{}", std::process::id()));
         let write = || {
-            let key = format!("tnr_0_{}", authorities.id());
+            let key = format!("tnr_0_{}", authorities.signing_id());
             std::fs::write(&file, format!("{key}\n")).expect("there is room");
             Principal::Key(KeyHash::of(key))
         };
         let first = write();
-        let dialer = Dialer::with(Connector::new(authorities.id(), None), OnLoopback::Tls);
+        let dialer = Dialer::with(
+            Connector::new(authorities.signing_id(), None),
+            OnLoopback::Tls,
+        );
         let mut options = Options::new([address]).api_key_file(&file).dialer(dialer);
         options.look_every = Duration::from_millis(5);
         let client = Client::connect(options).expect("the options are good");
         drop(spawn(async move { client.servers().await }));
-        let (open, proof) = proved(&listener).await;
+        let (open, proof) = accept_principal(&listener).await;
         assert_eq!(proof, first);
 
         let next = Secrets::new([2; 32]);
         authorities.replace(&next).expect("the key is good");
         let second = write();
-        let (_, proof) = proved(&listener).await;
+        let (_, proof) = accept_principal(&listener).await;
         assert_eq!(proof, second);
         drop(open);
         std::fs::remove_file(&file).expect("it is there");

@@ -62,7 +62,7 @@ fn a_pool_grows_and_a_waiter_for_too_many_permits_is_refused() {
         let _taken = taken.expect("there are two");
         let waits = client.lock("pool").permits(2, 2);
         let waits = spawn(waits.wait(Duration::from_secs(60)).acquire());
-        until(&client, "pool", |view| view.waiters.len() == 1).await;
+        wait_for_lock(&client, "pool", |view| view.waiters.len() == 1).await;
         let seen = client.inspect(path("pool")).await.expect("it answers");
         let ticket = seen.value.waiters[0].ticket;
         client.cancel(ticket).await.expect("it waits");

@@ -12,7 +12,7 @@ fn mode(guard: &crate::Guard) -> Mode {
 }
 
 /// Requests another mode, and drops the call before the answer.
-async fn ask_and_go(guard: &mut crate::Guard, mode: Mode) {
+async fn abandon_convert(guard: &mut crate::Guard, mode: Mode) {
     let mut converting = pin!(guard.convert(mode, AT_ONCE));
     poll_fn(|context| {
         let now = converting.as_mut().poll(context);
@@ -60,7 +60,7 @@ fn less_is_relied_on_from_the_call_on() {
         let server = Server::start().await;
         let alice = in_session(&server, 10_000);
         let mut guard = alice.lock("x").acquire().await.expect("it is free");
-        ask_and_go(&mut guard, Mode::Shared).await;
+        abandon_convert(&mut guard, Mode::Shared).await;
         assert_eq!(mode(&guard), Mode::Shared);
     });
 }
@@ -71,9 +71,9 @@ fn a_holder_that_abandons_an_upgrade_loses_the_lock_if_it_is_granted() {
         let server = Server::start().await;
         let (alice, bob) = (in_session(&server, 60_000), client(&server));
         let mut guard = alice.lock("x").shared().acquire().await.expect("free");
-        ask_and_go(&mut guard, Mode::Exclusive).await;
+        abandon_convert(&mut guard, Mode::Exclusive).await;
         assert_eq!(mode(&guard), Mode::Shared);
         assert_eq!(guard.lost().await, Loss::Converted);
-        until(&bob, "x", |view| view.holders.is_empty()).await;
+        wait_for_lock(&bob, "x", |view| view.holders.is_empty()).await;
     });
 }

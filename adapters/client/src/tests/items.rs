@@ -9,7 +9,7 @@ fn a_dropped_item_counts_as_a_failed_attempt_and_a_released_one_as_none() {
         let client = client(&server);
         client.push("q", "data").send().await.expect("it is pushed");
         let take = async || {
-            let taken = client.take("q").wait(PATIENCE).acquire().await;
+            let taken = client.take("q").wait(TIMEOUT).acquire().await;
             taken.expect("the item is ready in time")
         };
         take().await.release().await.expect("it answers");

@@ -4,7 +4,7 @@ use super::*;
 use crate::{Failed, Fence, Leader, Tags, Value, Version, Write};
 use bytes::Bytes;
 
-fn leads(leader: Option<Leader>) -> Option<(Fence, Option<Bytes>)> {
+fn fence_and_value(leader: Option<Leader>) -> Option<(Fence, Option<Bytes>)> {
     leader.map(|leader| (leader.fence, leader.value))
 }
 
@@ -23,7 +23,7 @@ fn one_leads_and_the_others_hear_of_it() {
         // The leader may be visible before its value.
         loop {
             let leader = observing.next().await.expect("it answers");
-            let (of, value) = leads(leader).expect("there is a leader");
+            let (of, value) = fence_and_value(leader).expect("there is a leader");
             assert_eq!(of, fence);
             if value.is_some_and(|value| value == "10.0.0.1") {
                 break;
@@ -31,18 +31,21 @@ fn one_leads_and_the_others_hear_of_it() {
         }
         let next = two.election("shard/7").expect("it is a path");
         let next = spawn(async move { next.campaign("10.0.0.2").await });
-        until(&watcher, "shard/7", |view| view.waiters.len() == 1).await;
+        wait_for_lock(&watcher, "shard/7", |view| view.waiters.len() == 1).await;
         first.proclaim("10.0.0.9").await.expect("it leads");
         let leader = election.leader().await.expect("it answers");
-        assert_eq!(leads(leader), Some((fence, Some("10.0.0.9".into()))));
+        assert_eq!(
+            fence_and_value(leader),
+            Some((fence, Some("10.0.0.9".into())))
+        );
         first.resign().await.expect("it answers");
         let second = next.await.expect("it ends").expect("it leads now");
         let leader = election.leader().await.expect("it answers");
         let expected = (second.guard().fence(), Some("10.0.0.2".into()));
-        assert_eq!(leads(leader), Some(expected));
+        assert_eq!(fence_and_value(leader), Some(expected));
         drop(second);
         // The value of the former leader does not count.
-        until(&watcher, "shard/7", |view| view.holders.is_empty()).await;
+        wait_for_lock(&watcher, "shard/7", |view| view.holders.is_empty()).await;
         assert_eq!(election.leader().await.expect("it answers"), None);
     });
 }

@@ -21,7 +21,7 @@ struct DelayProxy {
 }
 
 impl DelayProxy {
-    async fn to(server: &Server) -> Self {
+    async fn start(server: &Server) -> Self {
         let listener = Listener::bind(SocketAddr::from((Ipv4Addr::LOCALHOST, 0))).await;
         let listener = listener.expect("a port is free");
         let way = Self {
@@ -33,10 +33,15 @@ impl DelayProxy {
         let server = server.address().parse().expect("an address");
         drop(spawn(async move {
             loop {
-                let client = listener.accept().await.0.greet().await;
+                let client = listener.accept().await.0.handshake().await;
                 let client = client.expect("there is nothing to do");
                 let server = Stream::connect(server).await.expect("it listens");
-                drop(spawn(pass_on(client, server, delay.clone(), marks.clone())));
+                drop(spawn(forward_bytes(
+                    client,
+                    server,
+                    delay.clone(),
+                    marks.clone(),
+                )));
             }
         }));
         way
@@ -50,7 +55,7 @@ impl DelayProxy {
     }
 }
 
-async fn pass_on(
+async fn forward_bytes(
     mut client: Stream,
     mut server: Stream,
     delay: watch::Receiver<Duration>,
@@ -80,7 +85,10 @@ async fn pass_on(
 fn a_client_moves_to_the_nearer_endpoint_with_its_session_and_locks() {
     test(async {
         let server = Server::start().await;
-        let ways = [DelayProxy::to(&server).await, DelayProxy::to(&server).await];
+        let ways = [
+            DelayProxy::start(&server).await,
+            DelayProxy::start(&server).await,
+        ];
         let options = Options::new(ways.iter().map(|way| &way.endpoint))
             .session(session_of(60_000))
             .measure_every(Some(Duration::ZERO));

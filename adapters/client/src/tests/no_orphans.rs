@@ -6,7 +6,7 @@ use crate::{Acquire, Fence, LockSet, Proof};
 use tenure_core::client::ClientCall;
 
 /// A client with little patience for each call.
-fn impatient(server: &Server) -> Client {
+fn short_timeout_client(server: &Server) -> Client {
     let options = Options::new([server.address()]).patience(Duration::from_millis(100));
     Client::connect(options).expect("the options are good")
 }
@@ -20,8 +20,8 @@ fn a_background_release_reaches_a_server_that_is_back() {
         server.stop();
         let given_up = clock::timeout(Duration::from_millis(20), guard.release()).await;
         assert!(given_up.is_none(), "no server is there");
-        server.goes_on();
-        until(&client, "x", |view| view.holders.is_empty()).await;
+        server.resume();
+        wait_for_lock(&client, "x", |view| view.holders.is_empty()).await;
     });
 }
 
@@ -29,14 +29,14 @@ fn a_background_release_reaches_a_server_that_is_back() {
 fn a_release_whose_patience_is_over_comes_to_a_server_that_is_back() {
     test(async {
         let server = Server::start().await;
-        let client = impatient(&server);
+        let client = short_timeout_client(&server);
         let guard = client.lock("x").forever().acquire().await.expect("free");
         server.stop();
         let failed = guard.release().await.expect_err("no server is there");
         assert!(failed.is_no_service() && !failed.is_without_effect());
-        server.goes_on();
+        server.resume();
         let other = super::client(&server);
-        until(&other, "x", |view| view.holders.is_empty()).await;
+        wait_for_lock(&other, "x", |view| view.holders.is_empty()).await;
     });
 }
 
@@ -50,7 +50,7 @@ fn a_finishing_client_waits_for_a_server_that_comes_back() {
         drop(guard);
         let finish = spawn(client.finish());
         clock::sleep(Duration::from_millis(600)).await;
-        server.goes_on();
+        server.resume();
         finish.await.expect("it ends");
         let seen = other.inspect(path("x")).await.expect("it answers");
         assert!(seen.value.holders.is_empty());
@@ -61,7 +61,7 @@ fn a_finishing_client_waits_for_a_server_that_comes_back() {
 fn a_finishing_client_without_a_server_waits_no_longer_than_for_a_call() {
     test(async {
         let server = Server::start().await;
-        let client = impatient(&server);
+        let client = short_timeout_client(&server);
         let guard = client.lock("x").forever().acquire().await.expect("free");
         server.stop();
         drop(guard);
@@ -95,12 +95,14 @@ fn a_grant_that_was_not_heard_of_is_given_back() {
         let parts = LockSet::one(path("x"), Mode::Exclusive);
         let acquire = Acquire::of(parts, Lifetime::Static);
         let renew = true;
-        let asked = client.ask(ClientCall::Acquire { acquire, renew }).await;
-        until(&other, "x", |view| !view.holders.is_empty()).await;
+        let asked = client
+            .start_call(ClientCall::Acquire { acquire, renew })
+            .await;
+        wait_for_lock(&other, "x", |view| !view.holders.is_empty()).await;
         // The same connection brings both answers, in order.
         client.inspect(path("x")).await.expect("it answers");
         drop(asked);
-        until(&other, "x", |view| view.holders.is_empty()).await;
+        wait_for_lock(&other, "x", |view| view.holders.is_empty()).await;
     });
 }
 
@@ -110,11 +112,11 @@ fn a_claim_in_a_session_whose_future_is_dropped_leaves_its_queue() {
         let server = Server::start().await;
         let (alice, bob) = (client(&server), in_session(&server, 60_000));
         let _guard = alice.lock("x").acquire().await.expect("it is free");
-        let waits = bob.lock("x").wait(PATIENCE);
+        let waits = bob.lock("x").wait(TIMEOUT);
         let waits = spawn(async move { waits.acquire().await });
-        until(&alice, "x", |view| view.waiting == 1).await;
+        wait_for_lock(&alice, "x", |view| view.waiting == 1).await;
         waits.abort();
-        until(&alice, "x", |view| view.waiting == 0).await;
+        wait_for_lock(&alice, "x", |view| view.waiting == 0).await;
     });
 }
 
@@ -133,15 +135,14 @@ fn a_client_finishes_beside_what_is_not_used_any_more() {
         assert!(!finish.is_finished(), "the seat is held");
         seat.resign().await.expect("it answers");
         // The lost guard has a request for events under way, which a server may keep for 15 s.
-        let ended = clock::timeout(PATIENCE / 2, finish).await;
+        let ended = clock::timeout(TIMEOUT / 2, finish).await;
         ended.expect("it ends soon").expect("no panic");
         let closed = election.leader().await;
         assert!(matches!(closed, Err(Error::Closed)), "{closed:?}");
     });
 }
 
-/// An address without a listener.
-fn nowhere() -> String {
+fn unused_address() -> String {
     let listener = std::net::TcpListener::bind("127.0.0.1:0").expect("a port is free");
     let address = listener.local_addr().expect("it is bound");
     address.to_string()
@@ -151,7 +152,7 @@ fn nowhere() -> String {
 #[test]
 fn a_call_fails_when_all_servers_refuse_connections() {
     test(async {
-        let options = Options::new([nowhere(), nowhere()]);
+        let options = Options::new([unused_address(), unused_address()]);
         let options = options.refusals(Duration::from_millis(1));
         let client = Client::connect(options).expect("the options are good");
         let failed = client.lock("x").acquire().await.expect_err("no server");
@@ -176,12 +177,15 @@ fn refused_connections_end_no_call_of_a_client_that_had_an_answer() {
     let (patience, begun) = (Duration::from_secs(1), clock::now());
     let mut refusals = UnreachableDetector::new(Some(patience), 2, begun);
     let over = begun.plus(patience);
-    assert!(!refusals.add(&refused, begun));
-    assert!(!refusals.add(&refused, begun), "one may be starting");
-    assert!(refusals.add(&refused, over));
-    assert!(!refusals.add(&late, over), "one may be there");
-    assert!(!refusals.add(&refused, over));
-    assert!(refusals.add(&refused, over));
-    refusals.end();
-    assert!(!refusals.add(&refused, over));
+    assert!(!refusals.on_connect_error(&refused, begun));
+    assert!(
+        !refusals.on_connect_error(&refused, begun),
+        "one may be starting"
+    );
+    assert!(refusals.on_connect_error(&refused, over));
+    assert!(!refusals.on_connect_error(&late, over), "one may be there");
+    assert!(!refusals.on_connect_error(&refused, over));
+    assert!(refusals.on_connect_error(&refused, over));
+    refusals.on_server_answered();
+    assert!(!refusals.on_connect_error(&refused, over));
 }

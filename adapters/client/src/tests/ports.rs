@@ -25,7 +25,7 @@ fn a_client_goes_from_the_http_port_to_the_next_one_without_a_wait() {
         let asked = spawn(async move {
             let (incoming, _) = http.accept().await;
             drop(http);
-            let mut stream = incoming.greet().await.expect("there is no TLS");
+            let mut stream = incoming.handshake().await.expect("there is no TLS");
             let mut request = BytesMut::new();
             stream.read(&mut request).await.expect("it is connected");
             let mut answer = BytesMut::from("HTTP/1.0 404 Not Found\r\n\r\n");

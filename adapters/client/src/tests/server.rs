@@ -61,7 +61,7 @@ impl Server {
         let (seed, floor) = (Seed::new(1), Fence::new(1));
         let node = Node::boot(
             &config,
-            InitialState::of(&config, floor),
+            InitialState::from_config(&config, floor),
             recovered,
             None,
             &secrets,
@@ -91,7 +91,7 @@ impl Server {
     }
 
     /// Makes the server report another configuration.
-    pub(super) fn learns(&self, config: Config) {
+    pub(super) fn set_config(&self, config: Config) {
         self.world().config = config;
     }
 
@@ -102,20 +102,20 @@ impl Server {
     /// The server stops answering and accepts no connection.
     pub(super) fn stop(&self) {
         self.world().stopped = true;
-        self.cut_all();
+        self.disconnect_all();
     }
 
     /// The server answers again.
-    pub(super) fn goes_on(&self) {
+    pub(super) fn resume(&self) {
         self.world().stopped = false;
     }
 
     /// Breaks all connections.
-    pub(super) fn cut_all(&self) {
+    pub(super) fn disconnect_all(&self) {
         self.world()
             .conns
             .values()
-            .for_each(|conn| conn.writer.hang_up());
+            .for_each(|conn| conn.writer.close());
     }
 
     fn world(&self) -> MutexGuard<'_, World> {
@@ -134,7 +134,7 @@ impl Server {
     async fn accept(self, listener: Listener) {
         loop {
             let (incoming, _) = listener.accept().await;
-            let stream = incoming.greet().await.expect("there is nothing to do");
+            let stream = incoming.handshake().await.expect("there is nothing to do");
             if self.world().stopped {
                 continue;
             }
@@ -143,7 +143,7 @@ impl Server {
                 let mut world = self.world();
                 let mut hello = BytesMut::new();
                 let server = ServerConnection::new(Principal::Local, &world.config, &mut hello);
-                writer.say(|out| out.extend_from_slice(&hello));
+                writer.try_write(|out| out.extend_from_slice(&hello));
                 writer.flush();
                 world.next_conn += 1;
                 let conn = world.next_conn;
@@ -161,7 +161,7 @@ impl Server {
         }
         let mut world = self.world();
         if let Some(gone) = world.conns.remove(&conn) {
-            for request in gone.server.open() {
+            for request in gone.server.open_requests() {
                 let tag = Tag { conn, request };
                 world.step(Input::Gone {
                     tag,
@@ -178,9 +178,11 @@ impl World {
         let Some(of) = self.conns.get_mut(&conn) else {
             return;
         };
-        let read = of.server.read(&self.config, input, &mut asked, &mut out);
+        let read = of
+            .server
+            .read_requests(&self.config, input, &mut asked, &mut out);
         read.expect("the client speaks well");
-        of.writer.say(|bytes| bytes.extend_from_slice(&out));
+        of.writer.try_write(|bytes| bytes.extend_from_slice(&out));
         for one in asked {
             let tag = Tag {
                 conn,
@@ -224,8 +226,8 @@ impl World {
 
     fn reply(&mut self, tag: Tag, reply: &Reply) {
         if let Some(Conn { server, writer }) = self.conns.get_mut(&tag.conn) {
-            writer.say(|out| {
-                server.reply(&self.config, tag.request, reply, out);
+            writer.try_write(|out| {
+                server.write_reply(&self.config, tag.request, reply, out);
             });
             writer.flush();
         }

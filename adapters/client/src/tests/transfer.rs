@@ -4,8 +4,8 @@ use super::*;
 use crate::{Guard, TicketId};
 
 /// The tickets of the two clients that wait for `x`, in order.
-async fn waiting(by: &Client) -> Vec<TicketId> {
-    until(by, "x", |view| view.waiters.len() == 2).await;
+async fn waiting_tickets(by: &Client) -> Vec<TicketId> {
+    wait_for_lock(by, "x", |view| view.waiters.len() == 2).await;
     let seen = by.inspect(path("x")).await.expect("the server answers");
     let waiters = seen.value.waiters.iter();
     waiters.map(|waiter| waiter.ticket).collect()
@@ -20,9 +20,9 @@ fn the_second_waiter_is_next_if_the_holder_says_so() {
         let fence = guard.fence();
         let wait = Duration::from_secs(60);
         let first = spawn(bob.lock("x").wait(wait).acquire());
-        until(&alice, "x", |view| view.waiters.len() == 1).await;
+        wait_for_lock(&alice, "x", |view| view.waiters.len() == 1).await;
         let second = spawn(client(&server).lock("x").wait(wait).acquire());
-        let tickets = waiting(&alice).await;
+        let tickets = waiting_tickets(&alice).await;
         // The ticket does not wait for this lock. The guard stays valid.
         let refused = guard.transfer(TicketId::new(7)).await;
         let refused = refused.expect_err("there is no such ticket");
@@ -48,7 +48,7 @@ fn a_client_forgets_the_locks_that_it_released() {
         let server = Server::start().await;
         let alice = client(&server);
         let guard = alice.lock("x").acquire().await.expect("it is free");
-        let mut news = guard.news_told();
+        let mut news = guard.event_receiver();
         guard.release().await.expect("the server answers");
         // The channel closes when the client has forgotten the grant.
         while news.changed().await.is_ok() {}

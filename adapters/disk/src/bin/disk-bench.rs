@@ -34,7 +34,7 @@ fn main() -> ExitCode {
         return ExitCode::from(2);
     };
     let ran = open(Path::new(&dir)).and_then(|(disk, next)| match words.next().as_deref() {
-        Some("acks") => acks(disk, next),
+        Some("acks") => run_printing_acks(disk, next),
         _ => bench(disk, next),
     });
     match ran {
@@ -55,13 +55,13 @@ fn open(dir: &Path) -> Result<(Disk, Slot), DiskError> {
     let began = Instant::now();
     let (mut disk, recovered) = Disk::open(dir, OWNER, DiskOptions::default())?;
     eprintln!("opened in {:?}", began.elapsed());
-    disk.promise(BALLOT, None)?;
+    disk.store_promise(BALLOT, None)?;
     let last = recovered.accepted.last();
     let next = last.map_or(recovered.decided, |last| last.slot).next();
     Ok((disk, next))
 }
 
-fn record(slot: Slot) -> Record {
+fn sample_record(slot: Slot) -> Record {
     let command = bytes::Bytes::from(vec![0x61; 256]);
     let time = ClusterTime::from_nanos(slot.get());
     Record::Accepted {
@@ -72,12 +72,12 @@ fn record(slot: Slot) -> Record {
     }
 }
 
-fn acks(mut disk: Disk, mut next: Slot) -> Result<(), DiskError> {
+fn run_printing_acks(mut disk: Disk, mut next: Slot) -> Result<(), DiskError> {
     let mut number = RecordNo::default();
     let mut out = io::stdout().lock();
     loop {
         number = number.next();
-        disk.append(number, &record(next))?;
+        disk.append(number, &sample_record(next))?;
         disk.seal()?.sync()?;
         if writeln!(out, "{next}").and_then(|()| out.flush()).is_err() {
             return Ok(());
@@ -91,7 +91,7 @@ fn bench(mut disk: Disk, mut next: Slot) -> Result<(), DiskError> {
     let mut times = Vec::new();
     let began = Instant::now();
     while began.elapsed() < Duration::from_secs(5) {
-        let record = record(next);
+        let record = sample_record(next);
         let start = Instant::now();
         number = number.next();
         disk.append(number, &record)?;

@@ -39,17 +39,17 @@ fn disk(dir: &Path) -> Disk {
 }
 
 /// A file that accepts every write but can't be synced.
-fn broken() -> File {
+fn unsyncable_file() -> File {
     File::options().write(true).open("/dev/null").unwrap()
 }
 
-fn refuses_everything(disk: &mut Disk) {
+fn assert_refuses_all(disk: &mut Disk) {
     let hint = Record::DecidedHint { upto: Slot::new(0) };
     let appended = disk.append(RecordNo::new(9), &hint);
     assert!(matches!(appended, Err(DiskError::Failed)));
     assert!(matches!(disk.seal(), Err(DiskError::Failed)));
     assert!(matches!(
-        disk.promise(ballot(9), None),
+        disk.store_promise(ballot(9), None),
         Err(DiskError::Failed)
     ));
     let loaded = disk.plan_read(Slot::new(1), Slot::new(1));
@@ -60,7 +60,7 @@ fn refuses_everything(disk: &mut Disk) {
 fn after_a_failed_sync_everything_is_refused() {
     let dir = TempDir::new().unwrap();
     let mut disk = disk(dir.path());
-    disk.active.break_file(broken());
+    disk.active.redirect_file(unsyncable_file());
     let hint = Record::DecidedHint { upto: Slot::new(0) };
     disk.append(RecordNo::new(1), &hint).unwrap();
     let failed = disk.seal().unwrap().sync().unwrap_err();
@@ -68,23 +68,23 @@ fn after_a_failed_sync_everything_is_refused() {
         matches!(&failed, DiskError::Io { doing: "synced", path, .. } if path.ends_with("wal/00000001.seg")),
         "{failed}"
     );
-    refuses_everything(&mut disk);
+    assert_refuses_all(&mut disk);
 }
 
 #[test]
 fn after_a_failed_promise_everything_is_refused() {
     let dir = TempDir::new().unwrap();
     let mut first = disk(dir.path());
-    first.promise(ballot(3), None).unwrap();
+    first.store_promise(ballot(3), None).unwrap();
     Arc::get_mut(&mut first.superblock_file)
         .unwrap()
-        .break_file(broken());
-    let failed = first.promise(ballot(4), None).unwrap_err();
+        .redirect_file(unsyncable_file());
+    let failed = first.store_promise(ballot(4), None).unwrap_err();
     assert!(
         matches!(&failed, DiskError::Io { doing: "synced", path, .. } if path.ends_with("superblock")),
         "{failed}"
     );
-    refuses_everything(&mut first);
+    assert_refuses_all(&mut first);
     assert!(first.superblock().is_none());
     drop(first);
     // The old promise is still valid.

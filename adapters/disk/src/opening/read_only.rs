@@ -37,7 +37,7 @@ impl DiskOpener {
     /// The directory is in use or has no valid superblock; or a system call failed.
     pub fn begin_reading(dir: &Path) -> Result<Self, DiskError> {
         check_formatted(dir)?;
-        Self::reading(dir, DirectoryLock::take_for_reading(dir)?)
+        Self::open_read_only(dir, DirectoryLock::take_for_reading(dir)?)
     }
 
     /// Like [`DiskOpener::begin_reading`], but a server may start meanwhile. Its changes can look like
@@ -49,18 +49,18 @@ impl DiskOpener {
     pub fn begin_checking(dir: &Path) -> Result<Self, DiskError> {
         check_formatted(dir)?;
         drop(DirectoryLock::take_for_reading(dir)?);
-        Self::reading(dir, DirectoryLock::none())
+        Self::open_read_only(dir, DirectoryLock::unlocked())
     }
 
-    fn reading(dir: &Path, lock: DirectoryLock) -> Result<Self, DiskError> {
+    fn open_read_only(dir: &Path, lock: DirectoryLock) -> Result<Self, DiskError> {
         let (files, lock) = (TracedFs::read_only(), Arc::new(lock));
         let file = SuperblockFile::open(&dir.join(SUPERBLOCK), files.clone())?;
         // Nothing is sent, so the new boot need not be stored.
-        let superblock = file.read(dir, Duration::ZERO)?.done();
+        let superblock = file.read(dir, Duration::ZERO)?.confirm_durable();
         let identity = superblock.superblock().identity;
-        let segments = Segments::of(dir, files.clone());
+        let segments = Segments::new(dir, files.clone());
         let shared = Arc::new(DiskState::default());
-        let keeper = SnapshotFiles::of(dir, identity.cluster, files, shared.clone(), lock.clone());
+        let keeper = SnapshotFiles::new(dir, identity.cluster, files, shared.clone(), lock.clone());
         Ok(Self {
             dir: dir.to_owned(),
             lock,
@@ -71,7 +71,7 @@ impl DiskOpener {
             // `finish_reading` reports an error of this file.
             reached: EndFile::read(dir, identity.incarnation).unwrap_or_default(),
             shared,
-            newest: keeper.named()?.first().copied(),
+            newest: keeper.list()?.first().copied(),
             keeper,
             log: None,
         })
@@ -87,7 +87,7 @@ impl DiskOpener {
         let tail = self.read_log()?.tail;
         let reached = EndFile::read(&self.dir, self.superblock().identity.incarnation);
         let end_check = reached.and_then(|reached| check_end(&self.dir, reached, tail.end()));
-        let (recovered, writer) = tail.done();
+        let (recovered, writer) = tail.confirm_durable();
         let log = StoredLog {
             dir: self.dir,
             segments: self.segments,
@@ -109,7 +109,7 @@ impl StoredLog {
         let read = LogRead {
             dir: self.dir.clone(),
             segments: self.segments.clone(),
-            plan: self.writer.index().plan(from, upto),
+            plan: self.writer.index().plan_read(from, upto),
             unsynced: None,
         };
         read.run()

@@ -13,23 +13,23 @@ use tenure_core::wal::SegmentSizes;
 fn asking_whether_a_segment_is_finished_does_not_wait_for_it() {
     let dir = TempDir::new().unwrap();
     let (trace, events) = sync_channel(0);
-    let segments = Segments::of(dir.path(), TracedFs::new(Some(trace)));
+    let segments = Segments::new(dir.path(), TracedFs::new(Some(trace)));
     std::fs::create_dir(segments.folder()).unwrap();
     let (sizes, first) = (SegmentSizes::new(32 << 10, 64 << 10), SegmentNo::new(2));
     let mut spares = Spares::new(segments, sizes, first, Vec::new(), Arc::default());
     events.recv().unwrap();
     assert!(spares.is_next_unfinished());
     drop(events);
-    spares.wait();
+    spares.wait_for_creation();
     assert!(!spares.is_next_unfinished());
 }
 
 /// In how many steps a segment of 1 MiB is filled while so many others are ready. `meanwhile` runs when
 /// its file was created.
-fn steps_beside(ready: u64, meanwhile: fn(&mut Spares)) -> usize {
+fn count_fill_steps(ready: u64, meanwhile: fn(&mut Spares)) -> usize {
     let dir = TempDir::new().unwrap();
     let (trace, events) = sync_channel(0);
-    let segments = Segments::of(dir.path(), TracedFs::new(Some(trace)));
+    let segments = Segments::new(dir.path(), TracedFs::new(Some(trace)));
     std::fs::create_dir(segments.folder()).unwrap();
     let found = (0..ready).map(|nth| (SegmentNo::new(2 + nth), tempfile::tempfile().unwrap()));
     let (sizes, first) = (SegmentSizes::new(1 << 20, 1 << 20), SegmentNo::new(2));
@@ -42,13 +42,16 @@ fn steps_beside(ready: u64, meanwhile: fn(&mut Spares)) -> usize {
     let syncs = filling
         .filter(|it| matches!(it, FileEvent::FileSynced(_)))
         .count();
-    spares.wait();
+    spares.wait_for_creation();
     syncs - 1
 }
 
 #[test]
 fn a_segment_is_filled_in_small_steps_unless_spares_run_out() {
-    assert_eq!(steps_beside(2, |_| {}), 8);
-    assert_eq!(steps_beside(1, |_| {}), 1);
-    assert_eq!(steps_beside(2, |spares| drop(spares.take().unwrap())), 1);
+    assert_eq!(count_fill_steps(2, |_| {}), 8);
+    assert_eq!(count_fill_steps(1, |_| {}), 1);
+    assert_eq!(
+        count_fill_steps(2, |spares| drop(spares.take_next().unwrap())),
+        1
+    );
 }

@@ -31,7 +31,7 @@ pub(crate) fn ballot(round: u64) -> Ballot {
     }
 }
 
-pub(crate) fn tiny() -> DiskOptions {
+pub(crate) fn tiny_options() -> DiskOptions {
     DiskOptions {
         sizes: SegmentSizes::new(32 << 10, 64 << 10),
         ..DiskOptions::default()
@@ -55,22 +55,28 @@ pub(crate) fn accepted(slot: u64, len: usize) -> Record {
 }
 
 pub(crate) fn format(dir: &Path) {
-    Disk::format(dir, OWNER.identity(INCARNATION), Bytes::new(), &tiny()).unwrap();
+    Disk::format(
+        dir,
+        OWNER.identity(INCARNATION),
+        Bytes::new(),
+        &tiny_options(),
+    )
+    .unwrap();
 }
 
 pub(crate) fn open(dir: &Path) -> Result<(Disk, RecoveredState), DiskError> {
-    Disk::open(dir, OWNER, tiny())
+    Disk::open(dir, OWNER, tiny_options())
 }
 
-pub(crate) fn begin(dir: &Path) -> Result<DiskOpener, DiskError> {
-    DiskOpener::begin(dir, OWNER, tiny())
+pub(crate) fn begin_opening(dir: &Path) -> Result<DiskOpener, DiskError> {
+    DiskOpener::begin(dir, OWNER, tiny_options())
 }
 
 /// Creates and opens a data directory, and promises ballot 1.
 pub(crate) fn fresh(dir: &Path) -> Disk {
     format(dir);
     let mut disk = open(dir).unwrap().0;
-    disk.promise(ballot(1), None).unwrap();
+    disk.store_promise(ballot(1), None).unwrap();
     disk
 }
 

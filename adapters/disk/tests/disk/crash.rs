@@ -1,6 +1,6 @@
 //! Crash images made from a trace of the real adapter, and a process that is killed.
 
-use crate::common::{OWNER, accepted, ballot, format, open, slots, tiny};
+use crate::common::{OWNER, accepted, ballot, format, open, slots, tiny_options};
 use std::collections::BTreeMap;
 use std::fs;
 use std::io::{BufRead, BufReader};
@@ -42,15 +42,15 @@ impl Files {
 }
 
 /// Runs a disk, and returns the trace of its operations.
-fn recorded(dir: &Path) -> Vec<FileEvent> {
+fn record_trace(dir: &Path) -> Vec<FileEvent> {
     format(dir);
     let (tell, told) = sync_channel(10_000);
     let options = DiskOptions {
         trace: Some(tell),
-        ..tiny()
+        ..tiny_options()
     };
     let mut disk = Disk::open(dir, OWNER, options).unwrap().0;
-    disk.promise(ballot(1), None).unwrap();
+    disk.store_promise(ballot(1), None).unwrap();
     let mut number = 0;
     for slot in 1..=25_u64 {
         number += 1;
@@ -71,7 +71,7 @@ fn recorded(dir: &Path) -> Vec<FileEvent> {
 #[test]
 fn every_crash_image_gives_the_synced_groups_and_at_most_the_next() {
     let dir = TempDir::new().unwrap();
-    let trace = recorded(dir.path());
+    let trace = record_trace(dir.path());
     let mut rng = Rng::new(Seed::new(5));
     let mut files = Files(BTreeMap::from([(
         dir.path().join("wal/00000001.seg"),
@@ -106,7 +106,8 @@ fn every_crash_image_gives_the_synced_groups_and_at_most_the_next() {
                 let synced = FileEvent::FileSynced(path.clone());
                 assert_eq!(next, Some(&synced), "a group is synced before the next");
                 let atoms = bytes.len() / ATOM;
-                let whole = recovered_with(&files, dir.path(), (path, *offset, bytes), |_| true);
+                let whole =
+                    recover_torn_write(&files, dir.path(), (path, *offset, bytes), |_| true);
                 assert!(whole.starts_with(&durable));
                 for image in 0..6 {
                     let mask = rng.next();
@@ -116,7 +117,8 @@ fn every_crash_image_gives_the_synced_groups_and_at_most_the_next() {
                         2 => atom < cut,
                         _ => mask >> (atom % 64) & 1 == 1,
                     };
-                    let found = recovered_with(&files, dir.path(), (path, *offset, bytes), kept);
+                    let found =
+                        recover_torn_write(&files, dir.path(), (path, *offset, bytes), kept);
                     assert!(
                         found == durable || found == whole,
                         "{found:?} after {durable:?}"
@@ -137,7 +139,7 @@ fn every_crash_image_gives_the_synced_groups_and_at_most_the_next() {
 }
 
 /// The slots of a log whose last group was stored in part.
-fn recovered_with(
+fn recover_torn_write(
     files: &Files,
     like: &Path,
     (path, offset, bytes): (&Path, u64, &[u8]),

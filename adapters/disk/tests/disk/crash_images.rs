@@ -1,8 +1,8 @@
 //! Crash images of every state of a data directory: at each step, any subset of the written sectors
 //! and of the changed names that were not synced may be lost.
 
-use crate::common::{OWNER, accepted, ballot, format, put, slots, tiny};
-use crate::snapshots::{id, keep, open_all, truncate};
+use crate::common::{OWNER, accepted, ballot, format, put, slots, tiny_options};
+use crate::snapshots::{id, open_all, save_snapshot, truncate};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -73,7 +73,7 @@ struct FileSystemModel {
 }
 
 impl FileSystemModel {
-    fn of(dir: &Path) -> Self {
+    fn from_dir(dir: &Path) -> Self {
         let mut world = Self::default();
         for name in ["superblock", "wal/00000001.seg"] {
             let bytes = fs::read(dir.join(name)).unwrap();
@@ -107,24 +107,24 @@ impl FileSystemModel {
         file.dirty.clear();
     }
 
-    fn name(&mut self, naming: NameChange) {
+    fn change_name(&mut self, naming: NameChange) {
         naming.apply(&mut self.names);
         self.pending.push(naming);
     }
 
-    fn did(&mut self, trace: &FileEvent) {
+    fn apply_event(&mut self, trace: &FileEvent) {
         match trace {
             FileEvent::Stored {
                 path,
                 offset,
                 bytes,
             } => {
-                self.may_be_stored_into(path);
+                self.assert_preallocated(path);
                 self.write(path, *offset, bytes);
             }
             FileEvent::Created(path) => {
                 self.files.push(FileContent::default());
-                self.name(NameChange::Add(path.clone(), self.files.len() - 1));
+                self.change_name(NameChange::Add(path.clone(), self.files.len() - 1));
             }
             FileEvent::Written {
                 path,
@@ -134,9 +134,9 @@ impl FileSystemModel {
             FileEvent::FileSynced(path) => self.sync(path),
             FileEvent::Renamed { from, to } => {
                 let file = self.names[from];
-                self.name(NameChange::Rename(from.clone(), to.clone(), file));
+                self.change_name(NameChange::Rename(from.clone(), to.clone(), file));
             }
-            FileEvent::Removed(path) => self.name(NameChange::Remove(path.clone())),
+            FileEvent::Removed(path) => self.change_name(NameChange::Remove(path.clone())),
             FileEvent::FolderSynced(path) => {
                 let folder: &Path = path;
                 let Self {
@@ -156,7 +156,7 @@ impl FileSystemModel {
     /// Checks that a store meets no hole, for which there may be no room, and goes into no file
     /// whose name a power failure removes. So the whole file must have been written and synced
     /// before, and its folder too.
-    fn may_be_stored_into(&self, path: &Path) {
+    fn assert_preallocated(&self, path: &Path) {
         let file = self
             .durable
             .get(path)
@@ -209,12 +209,12 @@ impl FileSystemModel {
 }
 
 /// Runs a disk through two truncations. Returns its operations and acknowledgements.
-fn recorded(dir: &Path) -> Vec<Step> {
+fn record_steps(dir: &Path) -> Vec<Step> {
     let (tell, told) = sync_channel(100_000);
     let mut steps = Vec::new();
     let options = DiskOptions {
         trace: Some(tell),
-        ..tiny()
+        ..tiny_options()
     };
     let opening = DiskOpener::begin(dir, OWNER, options).unwrap();
     let (mut disk, mut keeper, _) = opening.finish().unwrap();
@@ -222,7 +222,7 @@ fn recorded(dir: &Path) -> Vec<Step> {
         steps.extend(told.try_iter().map(Step::Did));
         steps.push(step);
     };
-    disk.promise(ballot(1), None).unwrap();
+    disk.store_promise(ballot(1), None).unwrap();
     acked(Step::Promise(1), &told);
     let mut before = 0;
     for slot in 1..=45_u64 {
@@ -230,13 +230,16 @@ fn recorded(dir: &Path) -> Vec<Step> {
         acked(Step::Slot(slot), &told);
         if slot % 11 == 0 {
             let at = slot - 2;
-            assert!(matches!(keep(&mut keeper, at), SnapshotOutcome::Durable));
+            assert!(matches!(
+                save_snapshot(&mut keeper, at),
+                SnapshotOutcome::Durable
+            ));
             acked(Step::Snapshot(at), &told);
             if before > 0 {
                 truncate(&mut disk, &mut keeper, before, at);
             }
             before = at;
-            disk.promise(ballot(slot), None).unwrap();
+            disk.store_promise(ballot(slot), None).unwrap();
             acked(Step::Promise(slot), &told);
         }
     }
@@ -280,14 +283,14 @@ fn check(image: &Path, acked: Acked) -> Result<bool, String> {
 fn no_crash_image_forgets_what_was_acknowledged() {
     let dir = TempDir::new().unwrap();
     format(dir.path());
-    let mut world = FileSystemModel::of(dir.path());
-    let steps = recorded(dir.path());
+    let mut world = FileSystemModel::from_dir(dir.path());
+    let steps = record_steps(dir.path());
     let mut rng = Rng::new(Seed::new(31));
     let mut acked = Acked::default();
     let (mut images, mut late) = (0, 0);
     for (number, step) in steps.iter().enumerate() {
         match step {
-            Step::Did(trace) => world.did(trace),
+            Step::Did(trace) => world.apply_event(trace),
             Step::Slot(slot) => acked.slot = *slot,
             Step::Snapshot(slot) => acked.snapshot = *slot,
             Step::Promise(round) => acked.promise = *round,

@@ -1,7 +1,8 @@
 //! A data directory is created, opened, and refused with an error that names it.
 
 use crate::common::{
-    INCARNATION, OWNER, accepted, ballot, begin, entry, format, fresh, load, open, put, slots, tiny,
+    INCARNATION, OWNER, accepted, ballot, begin_opening, entry, format, fresh, load, open, put,
+    slots, tiny_options,
 };
 use bytes::Bytes;
 use std::sync::mpsc::Receiver;
@@ -49,7 +50,7 @@ fn what_was_synced_is_there_after_a_restart() {
 fn a_promise_is_there_after_a_restart() {
     let dir = TempDir::new().unwrap();
     let mut disk = fresh(dir.path());
-    disk.promise(ballot(9), None).unwrap();
+    disk.store_promise(ballot(9), None).unwrap();
     assert_eq!(disk.counters().promises, 2);
     drop(disk);
     let (disk, recovered) = open(dir.path()).unwrap();
@@ -108,12 +109,14 @@ fn another_servers_directory_is_left_alone() {
         node: NodeId::new(3),
         ..OWNER
     };
-    let refused = Disk::open(dir.path(), cluster, tiny()).err().unwrap();
+    let refused = Disk::open(dir.path(), cluster, tiny_options())
+        .err()
+        .unwrap();
     assert!(
         matches!(refused, DiskError::OtherCluster { .. }),
         "{refused}"
     );
-    let refused = Disk::open(dir.path(), node, tiny()).err().unwrap();
+    let refused = Disk::open(dir.path(), node, tiny_options()).err().unwrap();
     assert!(
         refused
             .to_string()
@@ -138,7 +141,7 @@ fn a_directory_is_made_once() {
         dir.path(),
         OWNER.identity(INCARNATION),
         Bytes::new(),
-        &tiny(),
+        &tiny_options(),
     );
     assert!(matches!(again, Err(DiskError::AlreadyFormatted { .. })));
 }
@@ -165,7 +168,7 @@ fn a_format_that_was_cut_off_is_made_anew_and_a_lost_superblock_is_not() {
         dir.path(),
         OWNER.identity(INCARNATION),
         Bytes::new(),
-        &tiny(),
+        &tiny_options(),
     );
     assert!(matches!(again, Err(DiskError::SuperblockMissing { .. })));
 }
@@ -233,7 +236,7 @@ fn appending_sealing_and_planning_wait_for_no_file() {
     let (trace, events) = std::sync::mpsc::sync_channel(0);
     let options = DiskOptions {
         trace: Some(trace),
-        ..tiny()
+        ..tiny_options()
     };
     // Takes events while `job` runs.
     fn beside<T: Send>(events: &Receiver<FileEvent>, job: impl FnOnce() -> T + Send) -> T {
@@ -251,10 +254,10 @@ fn appending_sealing_and_planning_wait_for_no_file() {
     // Dropped before the disk, which waits for its threads.
     let events = events;
     let writer = disk.superblock_writer();
-    beside(&events, || writer.promise(ballot(1), None).unwrap());
+    beside(&events, || writer.store_promise(ballot(1), None).unwrap());
     for slot in 1..=12 {
         let record = accepted(slot, 20_000);
-        while disk.waits_for_segment(Some(&record)) {
+        while disk.is_segment_pending(Some(&record)) {
             drop(events.recv_timeout(Duration::from_millis(1)));
         }
         disk.append(RecordNo::new(slot), &record).unwrap();
@@ -301,7 +304,7 @@ fn the_names_of_the_segments_are_synced_before_one_is_written_to() {
     let (trace, events) = std::sync::mpsc::sync_channel(1000);
     let options = DiskOptions {
         trace: Some(trace),
-        ..tiny()
+        ..tiny_options()
     };
     drop(Disk::open(dir.path(), OWNER, options).unwrap());
     // The next segment is made meanwhile, which syncs the folder too.
@@ -370,7 +373,7 @@ fn a_directory_with_a_state_is_no_server_until_the_state_is_durable() {
     let (trace, events) = std::sync::mpsc::sync_channel(1000);
     let options = DiskOptions {
         trace: Some(trace),
-        ..tiny()
+        ..tiny_options()
     };
     let identity = OWNER.identity(INCARNATION);
     Disk::format_with(
@@ -387,7 +390,11 @@ fn a_directory_with_a_state_is_no_server_until_the_state_is_durable() {
     });
     assert_eq!(renamed.last(), Some(dir.path().join("superblock")));
     assert_eq!(
-        begin(dir.path()).unwrap().newest().unwrap().slot,
+        begin_opening(dir.path())
+            .unwrap()
+            .newest_snapshot()
+            .unwrap()
+            .slot,
         Slot::new(1)
     );
 
@@ -397,5 +404,5 @@ fn a_directory_with_a_state_is_no_server_until_the_state_is_durable() {
     )
     .unwrap();
     format(dir.path());
-    assert_eq!(begin(dir.path()).unwrap().newest(), None);
+    assert_eq!(begin_opening(dir.path()).unwrap().newest_snapshot(), None);
 }

@@ -1,6 +1,6 @@
 //! A full disk leads to an error, never to a signal.
 
-use crate::common::{INCARNATION, OWNER, accepted, ballot, put, slots, tiny};
+use crate::common::{INCARNATION, OWNER, accepted, ballot, put, slots, tiny_options};
 use rustix::mount::{MountFlags, UnmountFlags, mount, mount_remount, unmount};
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -30,12 +30,12 @@ fn on_small_disk(name: &str, bytes: u64, body: impl FnOnce(&SmallDisk)) {
     }
     match SmallDisk::mount(bytes) {
         Ok(small) => body(&small),
-        Err(error) if std::env::var_os(INSIDE).is_none() => again_inside(name, error),
+        Err(error) if std::env::var_os(INSIDE).is_none() => rerun_in_namespace(name, error),
         Err(error) => panic!("nothing can be mounted, not even in a namespace: {error}"),
     }
 }
 
-fn again_inside(name: &str, error: rustix::io::Errno) {
+fn rerun_in_namespace(name: &str, error: rustix::io::Errno) {
     let ran = Command::new("unshare")
         .args(["--user", "--map-root-user", "--mount"])
         .arg(std::env::current_exe().unwrap())
@@ -89,7 +89,7 @@ impl Drop for SmallDisk {
 fn options() -> DiskOptions {
     DiskOptions {
         sizes: SegmentSizes::new(64 << 10, 256 << 10),
-        ..tiny()
+        ..tiny_options()
     }
 }
 
@@ -109,7 +109,7 @@ fn fill(disk: &mut Disk) -> u64 {
 }
 
 /// Asks the disk until `wanted` returns true. The disk looks for room by itself.
-fn until(disk: &mut Disk, what: &str, mut wanted: impl FnMut(&mut Disk) -> bool) {
+fn poll_until(disk: &mut Disk, what: &str, mut wanted: impl FnMut(&mut Disk) -> bool) {
     let asked = Instant::now();
     while !wanted(disk) {
         let waited = asked.elapsed();
@@ -129,7 +129,7 @@ fn fresh(small: &SmallDisk) -> (Disk, SnapshotFiles) {
     .unwrap();
     let opening = DiskOpener::begin(&dir, OWNER, options()).unwrap();
     let (mut disk, keeper, _) = opening.finish().unwrap();
-    disk.promise(ballot(1), None).unwrap();
+    disk.store_promise(ballot(1), None).unwrap();
     (disk, keeper)
 }
 
@@ -137,10 +137,10 @@ fn fresh(small: &SmallDisk) -> (Disk, SnapshotFiles) {
 fn snapshot(keeper: &mut SnapshotFiles, slot: u64, chunks: u32) -> SnapshotOutcome {
     let slot = Slot::new(slot);
     for index in 0..chunks {
-        keeper.chunk(slot, index, &[7; 256 << 10]).unwrap();
+        keeper.write_chunk(slot, index, &[7; 256 << 10]).unwrap();
     }
     keeper
-        .done(SnapshotId { slot, hash: 9 }, chunks, &[])
+        .finish_snapshot(SnapshotId { slot, hash: 9 }, chunks, &[])
         .unwrap()
 }
 
@@ -154,7 +154,7 @@ fn a_full_disk_is_said_before_anything_is_appended() {
         assert!(acked > 50, "{acked} records fit in a megabyte");
         assert_eq!(disk.space().unwrap(), DiskSpace::Low);
         // The promise and the earlier records are unaffected.
-        disk.promise(ballot(2), None).unwrap();
+        disk.store_promise(ballot(2), None).unwrap();
         let again = put(&mut disk, acked + 1, &accepted(acked + 1, 3000));
         assert!(matches!(again, Err(DiskError::Full { .. })), "{again:?}");
         drop(disk);
@@ -163,8 +163,8 @@ fn a_full_disk_is_said_before_anything_is_appended() {
         // With more room the disk works again.
         small.grow(4 << 20);
         let record = accepted(acked + 1, 3000);
-        until(&mut disk, "room", |disk| put(disk, 1, &record).is_ok());
-        until(&mut disk, "room", |disk| {
+        poll_until(&mut disk, "room", |disk| put(disk, 1, &record).is_ok());
+        poll_until(&mut disk, "room", |disk| {
             disk.space().unwrap() == DiskSpace::Enough
         });
     });
@@ -203,8 +203,8 @@ fn a_whole_segment_is_left_when_the_disk_is_low() {
         assert!((slot - low) * 4096 >= segment, "{low} to {slot}");
         small.grow(8 << 20);
         let record = accepted(slot, 3000);
-        until(&mut disk, "room", |disk| put(disk, slot, &record).is_ok());
-        until(&mut disk, "room", |disk| {
+        poll_until(&mut disk, "room", |disk| put(disk, slot, &record).is_ok());
+        poll_until(&mut disk, "room", |disk| {
             disk.space().unwrap() == DiskSpace::Enough
         });
         for slot in slot + 1..slot + 100 {

@@ -2,7 +2,7 @@
 //! disk is not trusted any more, no store meets a hole, and everything that was acknowledged is
 //! still there.
 
-use crate::common::{INCARNATION, OWNER, accepted, open, slots, tiny};
+use crate::common::{INCARNATION, OWNER, accepted, open, slots, tiny_options};
 use bytes::Bytes;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -15,7 +15,7 @@ const SYNC: &str = "FAIL_SYNC";
 const WRITE: &str = "FAIL_WRITE";
 
 /// Builds the library that makes calls fail, with the compiler that also links the tests.
-fn library(folder: &Path) -> PathBuf {
+fn build_fault_library(folder: &Path) -> PathBuf {
     let library = folder.join("failing_disk.so");
     let source = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/disk/failing_disk.c");
     let built = Command::new("cc")
@@ -33,7 +33,7 @@ fn library(folder: &Path) -> PathBuf {
 /// Runs the program that appends records and prints the durable ones, and makes a call fail.
 /// Returns the last acknowledged slot and the program's last output.
 fn run(dir: &Path, (what, which): (&str, &str)) -> (u64, String) {
-    let preload = library(dir);
+    let preload = build_fault_library(dir);
     let ran = Command::new("timeout")
         .args(["-s", "KILL", "20", env!("CARGO_BIN_EXE_disk-bench")])
         .arg(dir.join("data"))
@@ -50,7 +50,7 @@ fn run(dir: &Path, (what, which): (&str, &str)) -> (u64, String) {
 }
 
 /// The slots that are recovered from the data directory.
-fn recovered(dir: &Path) -> Vec<u64> {
+fn recovered_slots(dir: &Path) -> Vec<u64> {
     let owner = DirectoryOwner {
         cluster: ClusterId(*b"disk-bench......"),
         node: NodeId::new(1),
@@ -67,7 +67,7 @@ fn a_group_whose_sync_fails_once_is_never_acknowledged() {
     let (acked, said) = run(dir.path(), (SYNC, "100 00000001.seg"));
     assert!(said.contains("00000001.seg can't be synced"), "{said}");
     assert!((50..100).contains(&acked), "{acked} are acknowledged");
-    let found = recovered(dir.path());
+    let found = recovered_slots(dir.path());
     // The next record may be there too, since it was stored.
     assert!(found.len() as u64 >= acked, "{found:?} of {acked}");
 }
@@ -79,7 +79,7 @@ fn a_promise_whose_sync_fails_once_is_never_acknowledged() {
     let (acked, said) = run(dir.path(), (SYNC, "6 superblock"));
     assert!(said.contains("superblock can't be synced"), "{said}");
     assert_eq!(acked, 0);
-    assert_eq!(recovered(dir.path()), []);
+    assert_eq!(recovered_slots(dir.path()), []);
 }
 
 /// A name may be lost if its folder was not synced, even if the next sync succeeds. The failure is
@@ -88,7 +88,7 @@ fn a_promise_whose_sync_fails_once_is_never_acknowledged() {
 fn a_spare_segment_that_is_not_synced_ends_it() {
     let name = "io_errors::a_spare_segment_that_is_not_synced_ends_it";
     // The first sync of the folder belongs to the first segment, and the second to the opening.
-    while_it_fails(name, &["3 data/wal", "1 00000002.new"], spare_is_not_synced);
+    with_failing_sync(name, &["3 data/wal", "1 00000002.new"], spare_is_not_synced);
 }
 
 /// A server that gets another role opens its disk again in the same process, perhaps before the
@@ -96,9 +96,9 @@ fn a_spare_segment_that_is_not_synced_ends_it() {
 #[test]
 fn a_spare_segment_that_is_not_synced_is_told_at_the_end() {
     let name = "io_errors::a_spare_segment_that_is_not_synced_is_told_at_the_end";
-    while_it_fails(name, &["3 data/wal", "1 00000002.new"], || {
+    with_failing_sync(name, &["3 data/wal", "1 00000002.new"], || {
         let dir = TempDir::new().unwrap();
-        let mut disk = opened(&dir.path().join("data"));
+        let mut disk = format_and_open(&dir.path().join("data"));
         let failed = disk.close().expect_err("it was not synced");
         assert!(failed.is_failed_sync(), "{failed}");
         assert!(matches!(disk.close(), Err(DiskError::Failed)));
@@ -106,7 +106,7 @@ fn a_spare_segment_that_is_not_synced_is_told_at_the_end() {
 }
 
 /// Runs this test again in processes in which a sync fails. There it calls `what`.
-fn while_it_fails(name: &str, syncs: &[&str], what: impl Fn()) {
+fn with_failing_sync(name: &str, syncs: &[&str], what: impl Fn()) {
     if std::env::var_os(SYNC).is_some() {
         return what();
     }
@@ -114,7 +114,7 @@ fn while_it_fails(name: &str, syncs: &[&str], what: impl Fn()) {
     for fails in syncs {
         let ran = Command::new(std::env::current_exe().unwrap())
             .args(["--exact", name, "--nocapture"])
-            .env("LD_PRELOAD", library(dir.path()))
+            .env("LD_PRELOAD", build_fault_library(dir.path()))
             .env(SYNC, fails)
             .output()
             .unwrap();
@@ -123,15 +123,21 @@ fn while_it_fails(name: &str, syncs: &[&str], what: impl Fn()) {
     }
 }
 
-fn opened(data: &Path) -> Disk {
-    Disk::format(data, OWNER.identity(INCARNATION), Bytes::new(), &tiny()).unwrap();
+fn format_and_open(data: &Path) -> Disk {
+    Disk::format(
+        data,
+        OWNER.identity(INCARNATION),
+        Bytes::new(),
+        &tiny_options(),
+    )
+    .unwrap();
     open(data).unwrap().0
 }
 
 fn spare_is_not_synced() {
     let dir = TempDir::new().unwrap();
     let data = dir.path().join("data");
-    let mut disk = opened(&data);
+    let mut disk = format_and_open(&data);
     let asked = Instant::now();
     let failed = loop {
         if let Err(error) = disk.space() {
@@ -159,5 +165,5 @@ fn room_that_ends_in_the_middle_of_a_segment_leaves_no_hole() {
     let wal = std::fs::read_dir(dir.path().join("data/wal")).unwrap();
     let names: Vec<_> = wal.map(|entry| entry.unwrap().file_name()).collect();
     assert_eq!(names, ["00000001.seg"]);
-    assert_eq!(recovered(dir.path()).len() as u64, acked);
+    assert_eq!(recovered_slots(dir.path()).len() as u64, acked);
 }

@@ -32,7 +32,7 @@ fn a_group_costs_the_same_where_the_segment_left_the_page_cache() {
     )
     .unwrap();
     let mut disk = Disk::open(dir.path(), OWNER, options).unwrap().0;
-    disk.promise(ballot(1), None).unwrap();
+    disk.store_promise(ballot(1), None).unwrap();
     let segment = File::open(dir.path().join("wal/00000001.seg")).unwrap();
     fadvise(&segment, 0, None, Advice::DontNeed).unwrap();
 

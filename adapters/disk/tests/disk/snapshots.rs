@@ -1,6 +1,6 @@
 //! Snapshots in files, and the truncation of the log that they allow.
 
-use crate::common::{accepted, ballot, begin, fresh, load, open, put, slots};
+use crate::common::{accepted, ballot, begin_opening, fresh, load, open, put, slots};
 use std::fs;
 use std::path::Path;
 use tempfile::TempDir;
@@ -23,17 +23,17 @@ fn chunks(slot: u64) -> Vec<Vec<u8>> {
 }
 
 /// Writes the snapshot of `slot`.
-pub(crate) fn keep(keeper: &mut SnapshotFiles, slot: u64) -> SnapshotOutcome {
-    keep_with(keeper, slot, &[])
+pub(crate) fn save_snapshot(keeper: &mut SnapshotFiles, slot: u64) -> SnapshotOutcome {
+    save_retaining(keeper, slot, &[])
 }
 
 /// Writes the snapshot of `slot`, and keeps some snapshots that are older than the two newest.
-fn keep_with(keeper: &mut SnapshotFiles, slot: u64, older: &[SnapshotId]) -> SnapshotOutcome {
+fn save_retaining(keeper: &mut SnapshotFiles, slot: u64, older: &[SnapshotId]) -> SnapshotOutcome {
     let chunks = chunks(slot);
     for (index, chunk) in (0..).zip(&chunks) {
-        keeper.chunk(Slot::new(slot), index, chunk).unwrap();
+        keeper.write_chunk(Slot::new(slot), index, chunk).unwrap();
     }
-    keeper.done(id(slot), 3, older).unwrap()
+    keeper.finish_snapshot(id(slot), 3, older).unwrap()
 }
 
 /// Truncates the log up to `upto`. Returns whether anything was removed.
@@ -47,7 +47,7 @@ pub(crate) fn truncate(
     truncation.is_some_and(|mut truncation| {
         keeper.truncate(&mut truncation).unwrap();
         disk.end_truncate(truncation);
-        keeper.tidy().unwrap();
+        keeper.remove_truncated().unwrap();
         true
     })
 }
@@ -56,10 +56,10 @@ pub(crate) fn truncate(
 pub(crate) fn open_all(
     dir: &Path,
 ) -> Result<(Disk, SnapshotFiles, RecoveredState, Option<SnapshotId>), DiskError> {
-    let mut opening = begin(dir)?;
-    let newest = opening.newest();
+    let mut opening = begin_opening(dir)?;
+    let newest = opening.newest_snapshot();
     let mut read = Vec::new();
-    opening.beside_log(|opening| {
+    opening.restore_during_log_scan(|opening| {
         opening.read_snapshot(|chunk| {
             read.push(chunk.to_vec());
             Ok(())
@@ -81,7 +81,7 @@ fn names(dir: &Path, folder: &str) -> Vec<String> {
 }
 
 /// A log with `slots` entries, and the keeper of its snapshots.
-fn written(dir: &Path, slots: u64) -> (Disk, SnapshotFiles) {
+fn filled_log(dir: &Path, slots: u64) -> (Disk, SnapshotFiles) {
     drop(fresh(dir));
     let (mut disk, keeper, _, _) = open_all(dir).unwrap();
     for slot in 1..=slots {
@@ -94,9 +94,12 @@ fn written(dir: &Path, slots: u64) -> (Disk, SnapshotFiles) {
 #[test]
 fn what_a_snapshot_stands_for_goes_and_the_rest_is_recovered() {
     let dir = TempDir::new().unwrap();
-    let (mut disk, mut keeper) = written(dir.path(), 60);
+    let (mut disk, mut keeper) = filled_log(dir.path(), 60);
     let before = names(dir.path(), "wal").len();
-    assert!(matches!(keep(&mut keeper, 30), SnapshotOutcome::Durable));
+    assert!(matches!(
+        save_snapshot(&mut keeper, 30),
+        SnapshotOutcome::Durable
+    ));
     assert!(truncate(&mut disk, &mut keeper, 30, 30));
     assert!(!truncate(&mut disk, &mut keeper, 30, 30), "once is enough");
     let superblock = disk.superblock().unwrap();
@@ -108,7 +111,7 @@ fn what_a_snapshot_stands_for_goes_and_the_rest_is_recovered() {
     assert_eq!(load(&disk, 1, 5), []);
     assert!(!load(&disk, 31, 40).is_empty());
     // A promise still works.
-    disk.promise(ballot(7), None).unwrap();
+    disk.store_promise(ballot(7), None).unwrap();
     drop((disk, keeper));
     let (mut disk, mut keeper, recovered, whole) = open_all(dir.path()).unwrap();
     assert_eq!((recovered.decided, whole), (Slot::new(30), Some(id(30))));
@@ -117,7 +120,10 @@ fn what_a_snapshot_stands_for_goes_and_the_rest_is_recovered() {
     // The same works again.
     put(&mut disk, 1, &accepted(61, 3000)).unwrap();
     for slot in [45, 60] {
-        assert!(matches!(keep(&mut keeper, slot), SnapshotOutcome::Durable));
+        assert!(matches!(
+            save_snapshot(&mut keeper, slot),
+            SnapshotOutcome::Durable
+        ));
     }
     assert!(truncate(&mut disk, &mut keeper, 45, 60));
     assert_eq!(names(dir.path(), "snap").len(), 2, "the two newest stay");
@@ -130,40 +136,40 @@ fn what_a_snapshot_stands_for_goes_and_the_rest_is_recovered() {
 #[test]
 fn a_chunk_is_given_to_a_peer() {
     let dir = TempDir::new().unwrap();
-    let (_disk, mut keeper) = written(dir.path(), 10);
-    keep(&mut keeper, 5);
-    let loaded = keeper.load(id(5), 2).unwrap().unwrap();
+    let (_disk, mut keeper) = filled_log(dir.path(), 10);
+    save_snapshot(&mut keeper, 5);
+    let loaded = keeper.load_chunk(id(5), 2).unwrap().unwrap();
     assert_eq!(loaded, chunks(5)[2]);
-    assert_eq!(keeper.load(id(5), 3).unwrap(), None);
-    assert_eq!(keeper.load(id(6), 0).unwrap(), None);
+    assert_eq!(keeper.load_chunk(id(5), 3).unwrap(), None);
+    assert_eq!(keeper.load_chunk(id(6), 0).unwrap(), None);
     // The same holds for a snapshot that an earlier process wrote and this one has not read yet.
-    keep(&mut keeper, 9);
+    save_snapshot(&mut keeper, 9);
     drop((_disk, keeper));
     let (_disk, mut keeper, _, whole) = open_all(dir.path()).unwrap();
     assert_eq!(whole, Some(id(9)));
-    assert_eq!(keeper.load(id(5), 0).unwrap().unwrap(), chunks(5)[0]);
+    assert_eq!(keeper.load_chunk(id(5), 0).unwrap().unwrap(), chunks(5)[0]);
     // A damaged snapshot leads to an error that names its file, and to nothing else.
     let path = dir.path().join(format!("snap/{}.snap", id(5)));
     let mut bytes = fs::read(&path).unwrap();
     bytes[80] ^= 1;
     fs::write(&path, bytes).unwrap();
-    let refused = keeper.load(id(5), 0).unwrap_err().to_string();
+    let refused = keeper.load_chunk(id(5), 0).unwrap_err().to_string();
     assert!(
         refused.contains("snap") && refused.contains("checksum"),
         "{refused}"
     );
-    assert!(keeper.load(id(9), 0).unwrap().is_some());
+    assert!(keeper.load_chunk(id(9), 0).unwrap().is_some());
 }
 
 #[test]
 fn a_snapshot_of_which_chunks_are_missing_is_given_up() {
     let dir = TempDir::new().unwrap();
-    let (_disk, mut keeper) = written(dir.path(), 10);
+    let (_disk, mut keeper) = filled_log(dir.path(), 10);
     let begun = |keeper: &mut SnapshotFiles, indices: &[u32]| {
         for index in indices {
-            keeper.chunk(Slot::new(5), *index, b"chunk").unwrap();
+            keeper.write_chunk(Slot::new(5), *index, b"chunk").unwrap();
         }
-        keeper.done(id(5), 3, &[]).unwrap()
+        keeper.finish_snapshot(id(5), 3, &[]).unwrap()
     };
     for indices in [&[][..], &[0, 1], &[1, 2], &[0, 2], &[0, 2, 1]] {
         assert!(
@@ -173,7 +179,7 @@ fn a_snapshot_of_which_chunks_are_missing_is_given_up() {
         assert!(names(dir.path(), "tmp").is_empty(), "{indices:?}");
     }
     // A new snapshot replaces the unfinished one and succeeds.
-    keeper.chunk(Slot::new(4), 0, b"chunk").unwrap();
+    keeper.write_chunk(Slot::new(4), 0, b"chunk").unwrap();
     assert!(matches!(
         begun(&mut keeper, &[0, 1, 2]),
         SnapshotOutcome::Durable
@@ -185,9 +191,9 @@ fn a_snapshot_of_which_chunks_are_missing_is_given_up() {
 #[test]
 fn without_its_snapshot_a_log_that_begins_late_is_refused_by_name() {
     let dir = TempDir::new().unwrap();
-    let (mut disk, mut keeper) = written(dir.path(), 60);
-    keep(&mut keeper, 30);
-    keep(&mut keeper, 50);
+    let (mut disk, mut keeper) = filled_log(dir.path(), 60);
+    save_snapshot(&mut keeper, 30);
+    save_snapshot(&mut keeper, 50);
     truncate(&mut disk, &mut keeper, 30, 50);
     drop((disk, keeper));
     let path = |slot| dir.path().join(format!("snap/{}.snap", id(slot)));
@@ -222,10 +228,10 @@ fn without_its_snapshot_a_log_that_begins_late_is_refused_by_name() {
 #[test]
 fn a_snapshot_that_a_caller_can_not_restore_is_refused_with_its_reason() {
     let dir = TempDir::new().unwrap();
-    let (disk, mut keeper) = written(dir.path(), 10);
-    keep(&mut keeper, 5);
+    let (disk, mut keeper) = filled_log(dir.path(), 10);
+    save_snapshot(&mut keeper, 5);
     drop((disk, keeper));
-    let mut opening = begin(dir.path()).unwrap();
+    let mut opening = begin_opening(dir.path()).unwrap();
     let refused = opening.read_snapshot(|_| Err("of a later version".to_owned()));
     let said = refused.unwrap_err().to_string();
     assert!(
@@ -242,11 +248,12 @@ fn a_snapshot_that_a_caller_can_not_restore_is_refused_with_its_reason() {
 #[test]
 fn a_log_that_was_read_beside_a_snapshot_counts_only_if_that_is_whole() {
     let dir = TempDir::new().unwrap();
-    let (disk, mut keeper) = written(dir.path(), 10);
-    keep(&mut keeper, 5);
+    let (disk, mut keeper) = filled_log(dir.path(), 10);
+    save_snapshot(&mut keeper, 5);
     drop((disk, keeper));
-    let mut opening = begin(dir.path()).unwrap();
-    let refused = opening.beside_log(|opening| opening.read_snapshot(|_| Err("no".to_owned())));
+    let mut opening = begin_opening(dir.path()).unwrap();
+    let refused =
+        opening.restore_during_log_scan(|opening| opening.read_snapshot(|_| Err("no".to_owned())));
     assert!(refused.is_err());
     let refused = opening.finish().err().unwrap();
     assert!(
@@ -258,10 +265,10 @@ fn a_log_that_was_read_beside_a_snapshot_counts_only_if_that_is_whole() {
 #[test]
 fn what_was_left_is_removed_at_a_start() {
     let dir = TempDir::new().unwrap();
-    let (mut disk, mut keeper) = written(dir.path(), 60);
+    let (mut disk, mut keeper) = filled_log(dir.path(), 60);
     let first = dir.path().join("wal/00000001.seg");
     let bytes = fs::read(&first).unwrap();
-    keep(&mut keeper, 30);
+    save_snapshot(&mut keeper, 30);
     truncate(&mut disk, &mut keeper, 30, 30);
     drop((disk, keeper));
     // Leftovers of an interrupted truncation and an unfinished snapshot.
@@ -275,9 +282,9 @@ fn what_was_left_is_removed_at_a_start() {
 #[should_panic(expected = "stands in a durable snapshot of this server (rule 5)")]
 fn nothing_goes_without_a_durable_snapshot() {
     let dir = TempDir::new().unwrap();
-    let (mut disk, mut keeper) = written(dir.path(), 60);
+    let (mut disk, mut keeper) = filled_log(dir.path(), 60);
     for index in 0..3 {
-        keeper.chunk(Slot::new(30), index, b"chunk").unwrap();
+        keeper.write_chunk(Slot::new(30), index, b"chunk").unwrap();
     }
     truncate(&mut disk, &mut keeper, 30, 30);
 }
@@ -285,12 +292,12 @@ fn nothing_goes_without_a_durable_snapshot() {
 #[test]
 fn the_superblock_changes_once_at_a_time() {
     let dir = TempDir::new().unwrap();
-    let (mut disk, mut keeper) = written(dir.path(), 60);
-    keep(&mut keeper, 30);
+    let (mut disk, mut keeper) = filled_log(dir.path(), 60);
+    save_snapshot(&mut keeper, 30);
     let begun = disk.begin_truncate(Slot::new(30), id(30)).unwrap();
     let mut truncation = begun.unwrap();
     assert!(matches!(
-        disk.promise(ballot(9), None),
+        disk.store_promise(ballot(9), None),
         Err(DiskError::SuperblockAway)
     ));
     let again = disk.begin_truncate(Slot::new(30), id(30)).unwrap();
@@ -301,9 +308,9 @@ fn the_superblock_changes_once_at_a_time() {
     let first = || names(dir.path(), "wal")[0].clone();
     keeper.truncate(&mut truncation).unwrap();
     disk.end_truncate(truncation);
-    disk.promise(ballot(9), None).unwrap();
+    disk.store_promise(ballot(9), None).unwrap();
     assert_eq!(first(), "00000001.seg", "a promise waits for no file");
-    keeper.tidy().unwrap();
+    keeper.remove_truncated().unwrap();
     assert_ne!(first(), "00000001.seg");
     assert_eq!(disk.superblock().unwrap().promised, ballot(9));
     disk.append(RecordNo::new(62), &accepted(62, 10)).unwrap();
@@ -314,41 +321,49 @@ fn the_superblock_changes_once_at_a_time() {
 #[test]
 fn a_snapshot_that_rotted_is_given_to_no_peer() {
     let dir = TempDir::new().unwrap();
-    let (_disk, mut keeper) = written(dir.path(), 10);
-    keep(&mut keeper, 5);
+    let (_disk, mut keeper) = filled_log(dir.path(), 10);
+    save_snapshot(&mut keeper, 5);
     let path = dir.path().join("snap").join(format!("{}.snap", id(5)));
     let mut bytes = fs::read(&path).unwrap();
     bytes[80] ^= 1;
     fs::write(&path, bytes).unwrap();
-    let damaged = keeper.load(id(5), 0);
+    let damaged = keeper.load_chunk(id(5), 0);
     assert!(
         matches!(damaged, Err(DiskError::SnapshotDamaged { .. })),
         "{damaged:?}"
     );
-    assert_eq!(keeper.load(id(5), 0).unwrap(), None);
-    assert_eq!(keeper.load(id(5), 1).unwrap(), None, "nor its good chunks");
+    assert_eq!(keeper.load_chunk(id(5), 0).unwrap(), None);
+    assert_eq!(
+        keeper.load_chunk(id(5), 1).unwrap(),
+        None,
+        "nor its good chunks"
+    );
     // A new snapshot under the same name is whole again.
-    keep(&mut keeper, 5);
-    assert_eq!(keeper.load(id(5), 1).unwrap().unwrap(), chunks(5)[1]);
+    save_snapshot(&mut keeper, 5);
+    assert_eq!(keeper.load_chunk(id(5), 1).unwrap().unwrap(), chunks(5)[1]);
 }
 
 /// A peer that is loading a snapshot can finish, although two newer ones were made.
 #[test]
 fn a_snapshot_that_is_to_be_kept_stays_behind_the_two_newest() {
     let dir = TempDir::new().unwrap();
-    let (_disk, mut keeper) = written(dir.path(), 10);
+    let (_disk, mut keeper) = filled_log(dir.path(), 10);
     for slot in [3, 4] {
-        keep(&mut keeper, slot);
+        save_snapshot(&mut keeper, slot);
     }
     for slot in [5, 6, 7] {
-        keep_with(&mut keeper, slot, &[id(3)]);
+        save_retaining(&mut keeper, slot, &[id(3)]);
     }
-    assert_eq!(keeper.load(id(3), 1).unwrap().unwrap(), chunks(3)[1]);
-    assert_eq!(keeper.load(id(4), 0).unwrap(), None, "no peer asked for it");
-    assert_eq!(names(dir.path(), "snap").len(), 3);
-    keep(&mut keeper, 8);
+    assert_eq!(keeper.load_chunk(id(3), 1).unwrap().unwrap(), chunks(3)[1]);
     assert_eq!(
-        keeper.load(id(3), 1).unwrap(),
+        keeper.load_chunk(id(4), 0).unwrap(),
+        None,
+        "no peer asked for it"
+    );
+    assert_eq!(names(dir.path(), "snap").len(), 3);
+    save_snapshot(&mut keeper, 8);
+    assert_eq!(
+        keeper.load_chunk(id(3), 1).unwrap(),
         None,
         "nor for this any more"
     );
@@ -357,17 +372,17 @@ fn a_snapshot_that_is_to_be_kept_stays_behind_the_two_newest() {
 #[test]
 fn a_start_finds_the_older_snapshot_too() {
     let dir = TempDir::new().unwrap();
-    let (disk, mut keeper) = written(dir.path(), 10);
+    let (disk, mut keeper) = filled_log(dir.path(), 10);
     for slot in [3, 4] {
-        keep(&mut keeper, slot);
+        save_snapshot(&mut keeper, slot);
     }
     drop((disk, keeper));
-    let opening = begin(dir.path()).unwrap();
-    assert_eq!(opening.older(), Some((id(3), 3)));
+    let opening = begin_opening(dir.path()).unwrap();
+    assert_eq!(opening.older_snapshot(), Some((id(3), 3)));
     drop(opening);
     // A snapshot without its end is ignored.
     let path = dir.path().join("snap").join(format!("{}.snap", id(3)));
     let bytes = fs::read(&path).unwrap();
     fs::write(&path, &bytes[..bytes.len() - 1]).unwrap();
-    assert_eq!(begin(dir.path()).unwrap().older(), None);
+    assert_eq!(begin_opening(dir.path()).unwrap().older_snapshot(), None);
 }

@@ -5,13 +5,13 @@ use prometheus::IntGauge;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tenure_core::base::time::HostTime;
-use tenure_core::base::values::quoted;
+use tenure_core::base::values::shell_quote;
 use tenure_core::config::{ConfigVersion, KeyHash};
 use tenure_core::node::NodeView;
 use tenure_rt::clock;
 
 /// How often the keys are checked if no user changes.
-const LOOK_EVERY: Duration = Duration::from_secs(60);
+const CHECK_EVERY: Duration = Duration::from_secs(60);
 const DAY: Duration = Duration::from_hours(24);
 
 /// Which API keys were announced, and when.
@@ -24,13 +24,13 @@ pub(super) struct KeyExpiryWarnings {
 
 impl KeyExpiryWarnings {
     /// Sets the metric `ends` to the end of the first key. The leader also logs each key that expires soon, once a day.
-    pub(super) fn look(&mut self, view: &NodeView<'_>, now: HostTime, ends: &IntGauge) {
-        let shared = view.machine.shared();
-        let mark = Some(shared.mark());
+    pub(super) fn check_expiry(&mut self, view: &NodeView<'_>, now: HostTime, ends: &IntGauge) {
+        let shared = view.machine.shared_config();
+        let mark = Some(shared.version());
         if now < self.look_at && mark == self.seen {
             return;
         }
-        (self.look_at, self.seen) = (now.plus(LOOK_EVERY), mark);
+        (self.look_at, self.seen) = (now.plus(CHECK_EVERY), mark);
         let keys = shared.rights().keys_in_use(view.time);
         let first = keys.iter().map(|key| key.until).min();
         let first = first.map(|until| clock::since_1970() + until.since(view.time));
@@ -39,13 +39,16 @@ impl KeyExpiryWarnings {
             return;
         }
         let mut told = BTreeMap::new();
-        for key in keys.into_iter().filter(|key| key.ends_soon(view.time)) {
+        for key in keys
+            .into_iter()
+            .filter(|key| key.is_expiring_soon(view.time))
+        {
             let last = self.told.get(&key.hash).copied();
             let last = last.filter(|last| now.since(*last) < DAY);
             told.insert(key.hash, last.unwrap_or(now));
             if last.is_none() {
                 let (user, days) = (&key.user, key.until.since(view.time).as_secs() / 86_400);
-                let act = format!("tenure user key {}", quoted(user));
+                let act = format!("tenure user key {}", shell_quote(user));
                 tracing::warn!(
                     user,
                     days,

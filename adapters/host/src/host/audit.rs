@@ -5,7 +5,7 @@ use tenure_core::base::ids::{ChangeId, TraceId};
 use tenure_core::base::time::HostTime;
 use tenure_core::config::{AppliedChange, Change, Right, SharedConfig};
 use tenure_core::node::output::{AuditReason, AuditRecord, DeniedTarget, Forbidden};
-use tenure_core::protocol::key::{Key, locks_text};
+use tenure_core::protocol::key::{Key, format_pattern};
 use tracing::field::display;
 use tracing::{Level, enabled};
 
@@ -22,7 +22,7 @@ pub(super) struct AuditLog {
 }
 
 impl AuditLog {
-    pub(super) fn tell(&self, audited: &AuditRecord, now: HostTime) {
+    pub(super) fn log(&self, audited: &AuditRecord, now: HostTime) {
         let lines = match audited.finding {
             AuditReason::Refused(_) | AuditReason::Waived(_) | AuditReason::Unknown(_) => {
                 &self.refusals
@@ -31,26 +31,26 @@ impl AuditLog {
             AuditReason::Allowed { .. } if !enabled!(target: "audit", Level::INFO) => return,
             AuditReason::Allowed { .. } => &self.others,
         };
-        if let Some(untold) = lines.tell(now) {
-            tell_rest(untold);
-            line(audited);
+        if let Some(untold) = lines.try_log(now) {
+            log_suppressed(untold);
+            log_audit_line(audited);
         }
     }
 
     /// Tells of the changes of users since the last time.
-    pub(super) fn changed(&mut self, shared: &SharedConfig) {
-        for past in self.untold(shared) {
-            changed(shared, past);
+    pub(super) fn log_user_changes(&mut self, shared: &SharedConfig) {
+        for past in self.unlogged_changes(shared) {
+            log_user_change(shared, past);
         }
     }
 
     /// The changes since the last time: one step of the node may apply several. At first only the newest, since those before it
     /// were told when they were made.
-    fn untold<'a>(
+    fn unlogged_changes<'a>(
         &mut self,
         shared: &'a SharedConfig,
     ) -> impl Iterator<Item = &'a AppliedChange> + use<'a> {
-        let newest = shared.mark().change;
+        let newest = shared.version().change;
         let told = self.configured.replace(newest);
         shared.history().filter(move |past| match told {
             Some(told) => past.mark.change > told,
@@ -59,18 +59,18 @@ impl AuditLog {
     }
 
     /// Tells how many lines were left out, as soon as their second is over.
-    pub(super) fn tell_rest(&self, now: HostTime) {
-        tell_rest(self.refusals.rest(now) + self.others.rest(now));
+    pub(super) fn flush_suppressed(&self, now: HostTime) {
+        log_suppressed(self.refusals.take_suppressed(now) + self.others.take_suppressed(now));
     }
 }
 
-fn tell_rest(untold: u64) {
+fn log_suppressed(untold: u64) {
     if untold > 0 {
         tracing::warn!(target: "audit", untold, "more lines like these were omitted");
     }
 }
 
-fn line(audited: &AuditRecord) {
+fn log_audit_line(audited: &AuditRecord) {
     let from = audited.from.map(display);
     let request = (audited.trace != TraceId::default()).then(|| display(audited.trace));
     let (user, verb, lock, zone) = match &audited.finding {
@@ -112,11 +112,11 @@ const fn lock_of(forbidden: &Forbidden) -> Option<&Key> {
 }
 
 /// Logs a change of users. Every server does so.
-fn changed(shared: &SharedConfig, past: &AppliedChange) {
+fn log_user_change(shared: &SharedConfig, past: &AppliedChange) {
     let may = |right: &Right| {
         let zone = right.zone.and_then(|zone| shared.zones().get(&zone));
         let zone = zone.map_or("all zones", |zone| &zone.name);
-        let (verb, locks) = (right.verb.name(), locks_text(&right.locks));
+        let (verb, locks) = (right.verb.name(), format_pattern(&right.locks));
         format!("{verb} {locks} in {zone}")
     };
     let what = match &past.change {
@@ -171,10 +171,10 @@ mod tests {
             },
         };
         for _ in 0..20 {
-            audit.tell(&allowed, HostTime::ZERO);
+            audit.log(&allowed, HostTime::ZERO);
         }
         let later = HostTime::from_nanos(2_000_000_000);
-        assert_eq!(audit.others.rest(later), 0);
+        assert_eq!(audit.others.take_suppressed(later), 0);
     }
 
     #[test]
@@ -190,11 +190,11 @@ mod tests {
             for slot in slots.by_ref().take(changes) {
                 let change =
                     Change::Enforce([Enforcement::On, Enforcement::Warn][slot as usize % 2]);
-                let last = shared.mark().change;
+                let last = shared.version().change;
                 let next = shared.apply(Slot::new(slot), ClusterTime::ZERO, "ann", last, &change);
                 shared = next.expect("it follows the last");
             }
-            audit.untold(&shared).count()
+            audit.unlogged_changes(&shared).count()
         };
         assert_eq!([told(1), told(2), told(0), told(1)], [1, 2, 0, 1]);
     }

@@ -13,35 +13,35 @@ use tenure_core::protocol::key::Key;
 use tenure_rt::clock;
 
 impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
-    pub(super) fn configured(&mut self, config: Config) {
+    pub(super) fn on_config_changed(&mut self, config: Config) {
         let shared = config.shared();
-        self.callers.metrics.zones.know(shared);
-        let mark = shared.mark();
+        self.callers.metrics.zones.add_zones(shared);
+        let mark = shared.version();
         let by = shared.history().next_back().map_or("", |past| &past.by);
         tracing::info!(%mark, by, "the shared configuration changed");
-        self.audit.changed(shared);
+        self.audit.log_user_changes(shared);
         if let Some(publisher) = &self.publisher {
-            publisher.tell(config);
+            publisher.publish(config);
         }
     }
 
-    pub(super) fn note(&mut self, note: OperatorEvent) {
+    pub(super) fn on_operator_event(&mut self, note: OperatorEvent) {
         match note {
             OperatorEvent::Reverted { peer, acked, upto } => tracing::error!(
                 %peer, %acked, %upto,
                 "a server lost data that its disk had acknowledged: replace it. Its acknowledgements do not count"
             ),
-            OperatorEvent::Epoch { membership } => turned(&membership),
+            OperatorEvent::Epoch { membership } => log_new_epoch(&membership),
             OperatorEvent::HandingOver { to, why } => {
                 tracing::info!(%to, ?why, "this leader transfers its lead");
             }
-            OperatorEvent::Decided { slot, took, traces } => decided(slot, took, &traces),
-            OperatorEvent::Ended(ended) => self.callers.metrics.zones.ended(&ended),
-            OperatorEvent::WrongProof { of, times } => guessed(&of, times),
-            OperatorEvent::Audited(audited) => self.audit.tell(&audited, clock::now()),
+            OperatorEvent::Decided { slot, took, traces } => log_traced_slot(slot, took, &traces),
+            OperatorEvent::Ended(ended) => self.callers.metrics.zones.on_grant_ended(&ended),
+            OperatorEvent::WrongProof { of, times } => log_bad_proofs(&of, times),
+            OperatorEvent::Audited(audited) => self.audit.log(&audited, clock::now()),
             // Every server logs the commands of operators.
             OperatorEvent::Forced { keys, fence, cause } => tracing::warn!(
-                locks = ?names(&keys), %fence, by = ?cause.by, reason = ?cause.reason,
+                locks = ?key_names(&keys), %fence, by = ?cause.by, reason = ?cause.reason,
                 "an operator took a lock from its holder, which may still rely on it"
             ),
             OperatorEvent::Revoked {
@@ -50,7 +50,7 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
                 left,
                 cause,
             } => tracing::info!(
-                locks = ?names(&keys), %fence, ?left, by = ?cause.by, reason = ?cause.reason,
+                locks = ?key_names(&keys), %fence, ?left, by = ?cause.by, reason = ?cause.reason,
                 "an operator revoked a lock: its holder has time to finish"
             ),
             OperatorEvent::Killed { session, cause } => tracing::warn!(
@@ -112,14 +112,14 @@ pub(super) fn log_level(logged: &mut Option<Level>, view: &NodeView<'_>) {
 }
 
 /// Logs that an epoch begins, with its voters.
-fn turned(membership: &Membership) {
+fn log_new_epoch(membership: &Membership) {
     let voters = membership.seats().iter().map(|seat| seat.node.get());
     let voters: Vec<u64> = voters.collect();
     tracing::info!(epoch = %membership.epoch(), ?voters, "an epoch begins");
 }
 
 /// Logs the time that a slot took, for each request in it that has a trace.
-fn decided(slot: Slot, took: Duration, traces: &[TraceId]) {
+fn log_traced_slot(slot: Slot, took: Duration, traces: &[TraceId]) {
     let took_ms = took.as_secs_f64() * 1e3;
     for request in traces {
         tracing::debug!(%request, %slot, took_ms, "a majority has stored the request");
@@ -127,7 +127,7 @@ fn decided(slot: Slot, took: Duration, traces: &[TraceId]) {
 }
 
 /// Logs wrong tokens or secrets, which may be guesses of an attacker.
-fn guessed(of: &BadProofTarget, times: u64) {
+fn log_bad_proofs(of: &BadProofTarget, times: u64) {
     match of {
         BadProofTarget::Grant { key, fence } => {
             let lock = key.to_string();
@@ -139,6 +139,6 @@ fn guessed(of: &BadProofTarget, times: u64) {
     }
 }
 
-fn names(keys: &[Key]) -> Vec<String> {
+fn key_names(keys: &[Key]) -> Vec<String> {
     keys.iter().map(Key::to_string).collect()
 }

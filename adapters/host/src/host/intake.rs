@@ -1,7 +1,7 @@
 //! Takes the inputs of one round from the inbox, up to a fixed cost for peers and for callers
 //! (rule 52).
 
-use super::{Host, LEAVE_PATIENCE, NodeInterface};
+use super::{Host, NodeInterface, SHUTDOWN_TIMEOUT};
 use crate::log::Log;
 use crate::metrics::as_gauge;
 use crate::node_sender::{CallerEvent, PeerEvent};
@@ -74,7 +74,7 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
             PeerEvent::Stop => {
                 // A leader first transfers its leadership, if another server can take over soon.
                 self.inputs.push(Input::Stop);
-                self.leaving = Some(clock::now().plus(LEAVE_PATIENCE));
+                self.leaving = Some(clock::now().plus(SHUTDOWN_TIMEOUT));
                 self.stays = false;
             }
             PeerEvent::Fail(why) => {
@@ -126,7 +126,7 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
         match event {
             CallerEvent::Open(conn, replies) => self.callers.open(conn, replies),
             CallerEvent::Request(tag, request, _place) => {
-                if !self.callers.asked(tag, &request, intake.now) {
+                if !self.callers.register_request(tag, &request, intake.now) {
                     return;
                 }
                 if intake.room > 0 && self.backlog.is_empty() {
@@ -137,14 +137,14 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
                 }
             }
             CallerEvent::Gone { tag, returns } => {
-                if let Some(asked) = self.callers.gone(tag, returns) {
-                    self.on_gone((tag, asked), returns, intake);
+                if let Some(asked) = self.callers.abandon_request(tag, returns) {
+                    self.on_caller_gone((tag, asked), returns, intake);
                 }
             }
-            CallerEvent::Drained(conn) => self.inputs.extend(self.callers.drained(conn)),
+            CallerEvent::Drained(conn) => self.inputs.extend(self.callers.on_drained(conn)),
             CallerEvent::Close(conn) => {
-                if let Some(request) = self.callers.close(conn) {
-                    self.on_gone(request, false, intake);
+                if let Some(request) = self.callers.close_next_request(conn) {
+                    self.on_caller_gone(request, false, intake);
                     self.from_caller = Some(CallerEvent::Close(conn));
                 } else if !self.backlog.defer_closed(conn) {
                     self.inputs.push(Input::Closed { conn });
@@ -163,7 +163,12 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
     }
 
     /// The caller of a request that came at `asked` is gone.
-    fn on_gone(&mut self, (tag, asked): (Tag, HostTime), returns: bool, intake: &mut Intake) {
+    fn on_caller_gone(
+        &mut self,
+        (tag, asked): (Tag, HostTime),
+        returns: bool,
+        intake: &mut Intake,
+    ) {
         if self.backlog.defer_gone(tag, returns) {
             return;
         }

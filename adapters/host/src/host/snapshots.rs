@@ -1,6 +1,6 @@
 //! Snapshots, truncation and disk space, in the host's loop.
 
-use super::{Host, HostError, NodeInterface, disk};
+use super::{Host, HostError, NodeInterface, disk_error};
 use crate::log::{Log, SnapshotOutcome};
 use crate::peers::Peers;
 use crate::snapshot_thread::{JobResult, SnapshotJob};
@@ -38,8 +38,8 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
     }
 
     /// Takes the finished jobs of the snapshot thread.
-    pub(super) fn take_snapshots(&mut self) -> Result<(), HostError> {
-        while let Some(event) = self.event.take().or_else(|| self.snapshots.take_event()) {
+    pub(super) fn take_snapshot_results(&mut self) -> Result<(), HostError> {
+        while let Some(event) = self.event.take().or_else(|| self.snapshots.take_result()) {
             match event {
                 JobResult::Stored(slot, index) => {
                     self.inputs.push(Input::ChunkStored { slot, index });
@@ -74,7 +74,7 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
                     self.snapshots.begin(SnapshotJob::Tidy);
                 }
                 JobResult::Done => {}
-                JobResult::Failed(doing, error) => return Err(disk(doing)(error)),
+                JobResult::Failed(doing, error) => return Err(disk_error(doing)(error)),
             }
             self.change_superblock()?;
         }
@@ -83,8 +83,8 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
 
     /// Checks the space on the disk, and reports changes to the node. Records that waited for room
     /// are tried first.
-    pub(super) fn take_space(&mut self) -> Result<(), HostError> {
-        let mut space = self.log.space().map_err(disk("extended"))?;
+    pub(super) fn check_disk_space(&mut self) -> Result<(), HostError> {
+        let mut space = self.log.space().map_err(disk_error("extended"))?;
         if self.waits_for_room {
             self.sync_appended()?;
         }
@@ -95,7 +95,7 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
             return Ok(());
         }
         self.space = space;
-        self.metrics.room(space);
+        self.metrics.set_disk_space(space);
         match space {
             DiskSpace::Enough => tracing::info!("the disk has free space again"),
             DiskSpace::Low => tracing::error!(

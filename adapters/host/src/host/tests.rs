@@ -22,11 +22,11 @@ fn a_halted_host_goes_when_its_last_sync_ends_between_two_of_its_steps() {
                 let epoch = Epoch::new(2);
                 host.halt(HaltReason::Role { epoch })?;
                 host.sync_group(None)?;
-                assert!(!host.may_go(), "its disk is busy");
-                host.syncer.ended().await;
-                let gathered = clock::timeout(Duration::from_secs(5), host.gather()).await;
+                assert!(!host.can_stop(), "its disk is busy");
+                host.syncer.wait_done().await;
+                let gathered = clock::timeout(Duration::from_secs(5), host.gather_inputs()).await;
                 gathered.expect("there is nothing to wait for")?;
-                assert!(host.may_go());
+                assert!(host.can_stop());
                 Ok(())
             })
         });
@@ -41,7 +41,7 @@ fn a_query_about_age_is_answered_by_an_idle_server() {
     test(async {
         let rig = start_with(SyncMode::Inline, false, None, |host| spawn(host.run()));
         for _ in 0..3 {
-            let asked = clock::timeout(Duration::from_secs(5), rig.sender.age(None));
+            let asked = clock::timeout(Duration::from_secs(5), rig.sender.count_older_than(None));
             let answer = asked.await.expect("it does not wait for another event");
             assert!(answer.is_err(), "the node of this test shows no state");
         }
@@ -86,7 +86,7 @@ fn a_renewal_and_another_zone_overtake_a_flood_that_keeps_its_order() {
         let quiet = [Request { zone, ..request() }, Request { ask, ..request() }];
         let all = (0..4000).map(|_| request()).chain(quiet);
         for (number, request) in (0..).zip(all) {
-            conn.request(number, request).expect("there is room");
+            conn.try_submit(number, request).expect("there is room");
         }
         let rounds = rounds(&mut host);
         assert!(rounds.iter().all(|round| round.len() <= ROUND_COST_MAX));
@@ -110,7 +110,7 @@ fn a_flood_that_is_refused_leaves_room_for_a_renewal_and_another_zone() {
         let mut numbers = 0..;
         let mut is_taken = |request| {
             let number = numbers.next().expect("there are enough");
-            conn.request(number, request).is_ok()
+            conn.try_submit(number, request).is_ok()
         };
         while is_taken(request()) {}
         let (zone, session) = (ZoneId::new(1), SessionId::new(1));
@@ -127,13 +127,13 @@ fn what_follows_a_request_reaches_the_node_after_it() {
     test(async {
         let (rig, mut host) = stopped();
         let (conn, other) = (caller(&rig).await, caller(&rig).await);
-        (0..1000).for_each(|number| conn.request(number, request()).expect("there is room"));
-        conn.gone(998, false).await;
+        (0..1000).for_each(|number| conn.try_submit(number, request()).expect("there is room"));
+        conn.abandon_request(998, false).await;
         conn.close().await;
-        let rotated = rig.sender.rotate(Secrets::new([1; 32]), Vec::new());
+        let rotated = rig.sender.rotate_secrets(Secrets::new([1; 32]), Vec::new());
         rotated.await.expect("the host exists");
         let zone = ZoneId::new(1);
-        let asked = other.request(1000, Request { zone, ..request() });
+        let asked = other.try_submit(1000, Request { zone, ..request() });
         asked.expect("there is room");
         let last = [
             "request 998",
@@ -164,7 +164,9 @@ fn a_round_takes_few_large_messages() {
         for _ in 0..6 {
             let proposals = vec![proposal.clone(); 600];
             let message = Message::Forward { proposals };
-            let said = rig.sender.said(NodeId::new(2), Boot::new(1), message);
+            let said = rig
+                .sender
+                .send_peer_message(NodeId::new(2), Boot::new(1), message);
             said.await.expect("the host exists");
         }
         let rounds: Vec<usize> = rounds(&mut host).iter().map(Vec::len).collect();
@@ -177,7 +179,7 @@ fn the_requests_of_a_closed_connection_end_in_several_rounds() {
     test(async {
         let (rig, mut host) = stopped();
         let conn = caller(&rig).await;
-        (0..4000).for_each(|number| conn.request(number, request()).expect("there is room"));
+        (0..4000).for_each(|number| conn.try_submit(number, request()).expect("there is room"));
         rounds(&mut host);
         conn.close().await;
         let rounds = rounds(&mut host);

@@ -1,6 +1,6 @@
 //! The log and the superblock, in the host's loop: append, seal, sync, promise, load.
 
-use super::{Host, HostError, NodeInterface, disk};
+use super::{Host, HostError, NodeInterface, disk_error};
 use crate::log::{Appended, DiskJob, Log};
 use crate::peers::Peers;
 use crate::snapshot_thread::SnapshotJob;
@@ -31,17 +31,17 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
             return Ok(());
         }
         if let Some((ballot, membership)) = self.promise.take() {
-            let job = self.log.promise(ballot, membership);
-            return self.begin_change(SuperblockChange::Promise(ballot), job);
+            let job = self.log.store_promise(ballot, membership);
+            return self.begin_superblock_job(SuperblockChange::Promise(ballot), job);
         }
         if let Some(level) = self.level_to_store.take() {
             let job = self.log.store_level(level);
-            return self.begin_change(SuperblockChange::Level(level), job);
+            return self.begin_superblock_job(SuperblockChange::Level(level), job);
         }
         let may_truncate = self.snapshots.is_idle() && self.loader.is_idle();
         if let Some((upto, snapshot)) = self.truncate.take_if(|_| may_truncate) {
             let begun = self.log.begin_truncate(upto, snapshot);
-            if let Some(truncation) = begun.map_err(disk("truncated"))? {
+            if let Some(truncation) = begun.map_err(disk_error("truncated"))? {
                 // If the thread is gone, its last event stops the server.
                 self.snapshots.begin(SnapshotJob::Truncate(truncation));
                 self.truncating = true;
@@ -50,22 +50,22 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
         Ok(())
     }
 
-    fn begin_change(
+    fn begin_superblock_job(
         &mut self,
         change: SuperblockChange,
         job: DiskJob<()>,
     ) -> Result<(), HostError> {
         let job = move || job().map(|()| change);
         let begun = self.superblock.begin(self.place_of_jobs, job);
-        begun.map_err(disk("written"))
+        begun.map_err(disk_error("written"))
     }
 
     /// Takes the result of a finished change of the superblock, and begins the next one.
-    pub(super) fn take_superblock(&mut self) -> Result<(), HostError> {
+    pub(super) fn take_superblock_result(&mut self) -> Result<(), HostError> {
         let Some(done) = self.superblock.take_done() else {
             return Ok(());
         };
-        match done.map_err(disk("written"))? {
+        match done.map_err(disk_error("written"))? {
             SuperblockChange::Promise(ballot) => self.inputs.push(Input::Promised { ballot }),
             SuperblockChange::Level(level) => {
                 tracing::info!(
@@ -86,26 +86,26 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
         let job = self.log.load(first, upto);
         let job = move || job().map(|entries| (first, entries));
         let begun = self.loader.begin(self.place_of_jobs, job);
-        begun.map_err(disk("read"))
+        begun.map_err(disk_error("read"))
     }
 
     /// Takes the result of a finished load. A truncation that waited for it begins before the next one.
-    pub(super) fn take_loaded(&mut self) -> Result<(), HostError> {
+    pub(super) fn take_load_result(&mut self) -> Result<(), HostError> {
         let Some(done) = self.loader.take_done() else {
             return Ok(());
         };
-        let (first, entries) = done.map_err(disk("read"))?;
+        let (first, entries) = done.map_err(disk_error("read"))?;
         self.inputs.push(Input::Loaded { first, entries });
         self.change_superblock()
     }
 
     /// Tries again to append records that waited for a segment, and writes a trailing seal that is due.
-    pub(super) fn write_due(&mut self, now: HostTime) -> Result<(), HostError> {
+    pub(super) fn run_due_writes(&mut self, now: HostTime) -> Result<(), HostError> {
         if self.append_again_at.is_some_and(|when| when <= now) {
             self.sync_appended()?;
         }
         if self.trailing_seal_at.is_some_and(|when| when <= now) && self.syncer.is_idle() {
-            let waits = self.log.waits_for_segment(None);
+            let waits = self.log.is_segment_pending(None);
             self.trailing_seal_at = waits.then(|| now.plus(SEGMENT_RETRY));
             if !waits {
                 self.sync_group(None)?;
@@ -118,7 +118,7 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
     /// sync, which covers everything that was appended until then.
     pub(super) fn sync_appended(&mut self) -> Result<(), HostError> {
         loop {
-            self.append()?;
+            self.append_records()?;
             let Some(through) = self.appended.filter(|_| self.syncer.is_idle()) else {
                 return Ok(());
             };
@@ -130,15 +130,15 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
 
     /// Adds records to the open group while they fit. Records for which the disk has no room, or no
     /// segment yet, wait and are not acknowledged.
-    fn append(&mut self) -> Result<(), HostError> {
+    fn append_records(&mut self) -> Result<(), HostError> {
         (self.waits_for_room, self.append_again_at) = (false, None);
         while let Some((number, record)) = self.to_append.front() {
-            if self.log.waits_for_segment(Some(record)) {
+            if self.log.is_segment_pending(Some(record)) {
                 self.append_again_at = Some(clock::now().plus(SEGMENT_RETRY));
                 break;
             }
             let appended = self.log.append(*number, record);
-            match appended.map_err(disk("written"))? {
+            match appended.map_err(disk_error("written"))? {
                 Appended::Yes => {
                     self.appended = Some(*number);
                     self.metrics.records.inc();
@@ -161,17 +161,21 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
     }
 
     pub(super) fn sync_group(&mut self, through: Option<RecordNo>) -> Result<(), HostError> {
-        let group = self.log.seal().map_err(disk("written"))?;
-        if let Some(through) = self.syncer.begin(group, through).map_err(disk("synced"))? {
+        let group = self.log.seal().map_err(disk_error("written"))?;
+        if let Some(through) = self
+            .syncer
+            .begin(group, through)
+            .map_err(disk_error("synced"))?
+        {
             self.inputs.push(Input::Durable { through });
         }
         Ok(())
     }
 
     /// Takes the result of a finished sync, and begins the next one.
-    pub(super) fn take_synced(&mut self) -> Result<(), HostError> {
+    pub(super) fn take_sync_result(&mut self) -> Result<(), HostError> {
         if let Some(done) = self.syncer.take_done() {
-            if let Some(through) = done.map_err(disk("synced"))? {
+            if let Some(through) = done.map_err(disk_error("synced"))? {
                 self.inputs.push(Input::Durable { through });
             }
             self.sync_appended()?;

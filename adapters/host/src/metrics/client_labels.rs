@@ -4,7 +4,7 @@
 //! waits for the node, and a server that is not scraped does no work for them.
 
 use super::contention::{self, ContentionGauge};
-use super::shown_fresh;
+use super::register_on_scrape;
 use super::work_queues::{self, QueueGauges};
 use prometheus::Registry;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -43,16 +43,15 @@ impl SampledMetrics {
         let metrics = queues.collectors().chain([locks.collector()]).collect();
         let sampled = Arc::<Self>::default();
         let source = Arc::clone(&sampled);
-        shown_fresh(registry, metrics, move || {
-            let sample = source.scrape();
-            locks.show(&sample.locks);
-            queues.show(&sample.queues);
+        register_on_scrape(registry, metrics, move || {
+            let sample = source.sample_for_scrape();
+            locks.set(&sample.locks);
+            queues.set(&sample.queues);
         });
         sampled
     }
 
-    /// Collects a sample if that is due.
-    pub(crate) fn see(&self, view: &NodeView<'_>, now: HostTime) {
+    pub(crate) fn sample_if_due(&self, view: &NodeView<'_>, now: HostTime) {
         if view.role != "leader" {
             // Another server reports them as leader.
             *lock(&self.seen) = None;
@@ -70,13 +69,13 @@ impl SampledMetrics {
         }
         let collected = lock(&self.seen).as_ref().map(|(at, _)| *at);
         if collected.is_none_or(|at| now >= at.plus(PAUSE)) {
-            let sample = Arc::new(Sample::of(view));
+            let sample = Arc::new(Sample::from_view(view));
             *lock(&self.seen) = Some((now, sample));
         }
     }
 
     /// The latest sample, for a scrape.
-    fn scrape(&self) -> Arc<Sample> {
+    fn sample_for_scrape(&self) -> Arc<Sample> {
         let now = clock::now().as_nanos().max(1);
         self.scraped.store(now, Ordering::Relaxed);
         let seen = lock(&self.seen).clone();
@@ -85,9 +84,9 @@ impl SampledMetrics {
 }
 
 impl Sample {
-    fn of(view: &NodeView<'_>) -> Self {
+    fn from_view(view: &NodeView<'_>) -> Self {
         let name = |zone: ZoneId| {
-            let zone = view.machine.shared().zones().get(&zone);
+            let zone = view.machine.shared_config().zones().get(&zone);
             zone.map_or_else(String::new, |it| it.name.clone())
         };
         let locks = view.machine.most_contended(contention::SHOWN).into_iter();

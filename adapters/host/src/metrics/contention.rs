@@ -25,11 +25,15 @@ impl ContentionGauge {
     }
 
     /// Sets the metric to these locks, each with the name of its zone.
-    pub(super) fn show(&self, locks: &[(String, ContendedLock)]) {
+    pub(super) fn set(&self, locks: &[(String, ContendedLock)]) {
         self.0.reset();
         for (zone, lock) in locks {
             let holder = String::from_utf8_lossy(&lock.holder);
-            let labels = [zone, &shortened(&lock.key.to_string()), &shortened(&holder)];
+            let labels = [
+                zone,
+                &truncate_name(&lock.key.to_string()),
+                &truncate_name(&holder),
+            ];
             self.0
                 .with_label_values(&labels)
                 .set(as_gauge(lock.waiting));
@@ -38,6 +42,6 @@ impl ContentionGauge {
 }
 
 /// The beginning of a name.
-fn shortened(name: &str) -> String {
+fn truncate_name(name: &str) -> String {
     name.chars().take(NAME_MAX).collect()
 }

@@ -1,7 +1,7 @@
 //! The longest recent round of the node's loop. During a round the server answers nothing, not even
 //! pings.
 
-use super::shown;
+use super::register;
 use prometheus::{Gauge, Registry};
 use std::time::Duration;
 use tenure_core::base::time::HostTime;
@@ -21,7 +21,7 @@ impl LongestRound {
     pub(super) fn new(registry: &Registry) -> Self {
         let help = "Longest round of the node's loop in the last one to two minutes.";
         Self {
-            gauge: shown(registry, Gauge::new("tenure_round_longest_seconds", help)),
+            gauge: register(registry, Gauge::new("tenure_round_longest_seconds", help)),
             window_end: HostTime::ZERO,
             current: Duration::ZERO,
             previous: Duration::ZERO,

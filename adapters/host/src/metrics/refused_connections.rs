@@ -1,6 +1,6 @@
 //! The metric that counts refused connections.
 
-use super::{VALID, shown};
+use super::{VALID, register};
 use prometheus::{IntCounterVec, Opts, Registry};
 
 /// Why a listener closed a connection.
@@ -69,8 +69,8 @@ impl RefusedConnections {
     /// # Panics
     ///
     /// `registry` already has the metric of another server.
-    pub fn show(&self, registry: &Registry) {
-        shown(registry, Ok(self.0.clone()));
+    pub fn register(&self, registry: &Registry) {
+        register(registry, Ok(self.0.clone()));
     }
 
     /// Counts a refused connection.

@@ -1,7 +1,7 @@
 //! Metrics for the duration of log syncs: a histogram since the start, and the median of the last
 //! few syncs. When a disk becomes slow after a long time, only the median shows it soon.
 
-use super::{VALID, durations, shown_fresh};
+use super::{VALID, register_histogram, register_on_scrape};
 use prometheus::{Gauge, Histogram, Registry};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
@@ -24,13 +24,13 @@ pub(crate) struct SyncMetrics {
 impl SyncMetrics {
     pub(super) fn new(registry: &Registry) -> Self {
         let help = "Time of a sync of the log.";
-        let times = durations(registry, "tenure_log_sync_duration_seconds", help);
+        let times = register_histogram(registry, "tenure_log_sync_duration_seconds", help);
         let help = "Median time of the last 15 syncs of the log, or the age of one that hangs.";
         let median = Gauge::new("tenure_log_sync_recent_seconds", help).expect(VALID);
         let recent = Arc::<RecentSyncs>::default();
         let last = Arc::clone(&recent);
-        shown_fresh(registry, vec![Box::new(median.clone())], move || {
-            median.set(last.shown(clock::now()).as_secs_f64());
+        register_on_scrape(registry, vec![Box::new(median.clone())], move || {
+            median.set(last.gauge_value(clock::now()).as_secs_f64());
         });
         Self { times, recent }
     }
@@ -42,14 +42,14 @@ impl SyncMetrics {
 
     /// The value that a scrape at `now` would show.
     #[cfg(test)]
-    pub(crate) fn shown(&self, now: HostTime) -> Duration {
-        self.recent.shown(now)
+    pub(crate) fn gauge_value(&self, now: HostTime) -> Duration {
+        self.recent.gauge_value(now)
     }
 
     /// Records the duration of a sync.
     pub(crate) fn observe(&self, took: Duration) {
         self.times.observe(took.as_secs_f64());
-        self.recent.note(took);
+        self.recent.record(took);
     }
 }
 
@@ -68,26 +68,26 @@ impl RecentSyncs {
         self.begun_at.store(now.as_nanos(), Ordering::Relaxed);
     }
 
-    fn shown(&self, now: HostTime) -> Duration {
+    fn gauge_value(&self, now: HostTime) -> Duration {
         let age = match self.begun_at.load(Ordering::Relaxed) {
             0 => Duration::ZERO,
             at => now.since(HostTime::from_nanos(at)),
         };
         if age < HUNG {
-            self.middle()
+            self.median()
         } else {
-            self.middle().max(age)
+            self.median().max(age)
         }
     }
 
-    fn note(&self, took: Duration) {
+    fn record(&self, took: Duration) {
         self.begun_at.store(0, Ordering::Relaxed);
         let number = self.count.fetch_add(1, Ordering::Relaxed);
         let nanos = u64::try_from(took.as_nanos()).unwrap_or(u64::MAX);
         self.nanos[number % LAST].store(nanos, Ordering::Relaxed);
     }
 
-    fn middle(&self) -> Duration {
+    fn median(&self) -> Duration {
         let count = self.count.load(Ordering::Relaxed).min(LAST);
         let last = self.nanos.iter().take(count);
         let mut last: Vec<u64> = last.map(|nanos| nanos.load(Ordering::Relaxed)).collect();
@@ -105,29 +105,29 @@ mod tests {
     fn a_sync_that_hangs_shows_until_it_ends() {
         let (recent, fast) = (RecentSyncs::default(), Duration::from_millis(1));
         for _ in 0..LAST {
-            recent.note(fast);
+            recent.record(fast);
         }
         let begun = HostTime::from_nanos(7);
         recent.on_begun(begun);
-        assert_eq!(recent.shown(begun.plus(HUNG / 2)), fast);
-        assert_eq!(recent.shown(begun.plus(HUNG * 5)), HUNG * 5);
-        recent.note(HUNG * 5);
-        assert_eq!(recent.shown(begun.plus(HUNG * 9)), fast);
+        assert_eq!(recent.gauge_value(begun.plus(HUNG / 2)), fast);
+        assert_eq!(recent.gauge_value(begun.plus(HUNG * 5)), HUNG * 5);
+        recent.record(HUNG * 5);
+        assert_eq!(recent.gauge_value(begun.plus(HUNG * 9)), fast);
     }
 
     #[test]
     fn a_disk_that_becomes_slow_shows_after_a_few_syncs_and_one_slow_sync_does_not() {
         let recent = RecentSyncs::default();
-        assert_eq!(recent.middle(), Duration::ZERO);
+        assert_eq!(recent.median(), Duration::ZERO);
         let (fast, slow) = (Duration::from_millis(1), Duration::from_millis(150));
         for _ in 0..1_000 {
-            recent.note(fast);
+            recent.record(fast);
         }
-        recent.note(slow);
-        assert_eq!(recent.middle(), fast);
+        recent.record(slow);
+        assert_eq!(recent.median(), fast);
         for _ in 0..LAST / 2 {
-            recent.note(slow);
+            recent.record(slow);
         }
-        assert_eq!(recent.middle(), slow);
+        assert_eq!(recent.median(), slow);
     }
 }

@@ -50,7 +50,7 @@ impl QueueGauges {
     }
 
     /// Sets the metrics to these queues, each with the name of its zone.
-    pub(super) fn show(&self, queues: &[(String, QueueView)]) {
+    pub(super) fn set(&self, queues: &[(String, QueueView)]) {
         for (gauge, (_, _, value)) in self.0.iter().zip(METRICS) {
             gauge.reset();
             for (zone, queue) in queues {

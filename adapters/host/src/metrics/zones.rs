@@ -4,7 +4,7 @@
 //! leader that proposed an entry counts it. So each grant is counted once in the cluster, and not
 //! again when a server reads its log after a start.
 
-use super::{LONG, VALID, counters, shown};
+use super::{LONG, VALID, register, register_counters};
 use prometheus::{Histogram, HistogramOpts, HistogramVec, IntCounter, Registry};
 use std::collections::BTreeMap;
 use tenure_core::base::ids::ZoneId;
@@ -38,12 +38,12 @@ impl PerZoneMetrics {
     pub(super) fn new(registry: &Registry) -> Self {
         let histogram = |name, help| {
             let buckets = HistogramOpts::new(name, help).buckets(LONG.to_vec());
-            shown(registry, HistogramVec::new(buckets, &["zone"]))
+            register(registry, HistogramVec::new(buckets, &["zone"]))
         };
         let nowhere =
             || Histogram::with_opts(HistogramOpts::new("nowhere", "Not exported.")).expect(VALID);
         let help = "Ended grants, by how they ended.";
-        let ended = counters(registry, "tenure_grants_ended_total", help, "how");
+        let ended = register_counters(registry, "tenure_grants_ended_total", help, "how");
         let ended = |what: LockEventKind| ended.with_label_values(&[what.name()]);
         Self {
             waits: histogram(
@@ -68,7 +68,7 @@ impl PerZoneMetrics {
     }
 
     /// Makes the series of the zones in the configuration.
-    pub(crate) fn know(&mut self, shared: &SharedConfig) {
+    pub(crate) fn add_zones(&mut self, shared: &SharedConfig) {
         for (id, zone) in shared.zones() {
             self.known.entry(*id).or_insert_with(|| ZoneMetrics {
                 waits: self.waits.with_label_values(&[&zone.name]),
@@ -77,17 +77,19 @@ impl PerZoneMetrics {
         }
     }
 
-    fn of(&self, zone: ZoneId) -> &ZoneMetrics {
+    fn for_zone(&self, zone: ZoneId) -> &ZoneMetrics {
         self.known.get(&zone).unwrap_or(&self.unknown)
     }
 
     /// The metric for the time that claims of a zone wait.
-    pub(crate) fn waits(&self, zone: ZoneId) -> &Histogram {
-        &self.of(zone).waits
+    pub(crate) fn wait_histogram(&self, zone: ZoneId) -> &Histogram {
+        &self.for_zone(zone).waits
     }
 
-    pub(crate) fn ended(&self, ended: &EndedGrant) {
-        self.of(ended.zone).holds.observe(ended.held.as_secs_f64());
+    pub(crate) fn on_grant_ended(&self, ended: &EndedGrant) {
+        self.for_zone(ended.zone)
+            .holds
+            .observe(ended.held.as_secs_f64());
         match ended.what {
             LockEventKind::Released => self.released.inc(),
             LockEventKind::Replaced => self.replaced.inc(),

@@ -12,15 +12,18 @@ fn the_node_learns_of_hang_ups_before_the_decisions_of_the_same_round() {
     test(async {
         let rig = start(SyncMode::Thread, true);
         let conn = caller(&rig).await;
-        conn.request(1, request()).expect("there is room");
+        conn.try_submit(1, request()).expect("there is room");
         rig.events.wait_for("seal", 1).await;
         // The host does not run before this task waits, so all of this is one round.
         let word = Message::CatchUp { from: Slot::new(1) };
-        let said = rig.sender.said(NodeId::new(2), Boot::new(1), word).await;
+        let said = rig
+            .sender
+            .send_peer_message(NodeId::new(2), Boot::new(1), word)
+            .await;
         said.expect("the host runs");
-        conn.request(2, request()).expect("there is room");
-        conn.gone(2, false).await;
-        conn.gone(1, false).await;
+        conn.try_submit(2, request()).expect("there is room");
+        conn.abandon_request(2, false).await;
+        conn.abandon_request(1, false).await;
         rig.events.wait_for("gone 2", 1).await;
         let told = rig.events.all().into_iter();
         let told = told.filter(|event| event.starts_with("gone") || event == "heard");

@@ -88,7 +88,7 @@ impl Log for Disk {
         Ok(Appended::Yes)
     }
 
-    fn waits_for_segment(&mut self, _: Option<&Record>) -> bool {
+    fn is_segment_pending(&mut self, _: Option<&Record>) -> bool {
         self.lacks_segment.load(Ordering::Relaxed)
     }
 
@@ -101,7 +101,7 @@ impl Log for Disk {
         Ok(self.job("sync"))
     }
 
-    fn promise(&mut self, _: Ballot, _: Option<Membership>) -> DiskJob<()> {
+    fn store_promise(&mut self, _: Ballot, _: Option<Membership>) -> DiskJob<()> {
         self.job("promise")
     }
 
@@ -129,7 +129,7 @@ impl Rig {
         for output in outputs {
             self.want.send(output).expect("the node lives");
         }
-        let linked = self.sender.link(NodeId::new(2), true).await;
+        let linked = self.sender.report_link_state(NodeId::new(2), true).await;
         linked.expect("the host runs");
         self.events.wait_for("link", links + 1).await;
     }
@@ -224,7 +224,7 @@ fn tasks_and_inputs_get_their_turn_in_a_chain_of_fast_syncs() {
         let (events, sender) = (rig.events.clone(), rig.sender.clone());
         let task = tenure_rt::spawn(async move {
             for next in ["done sync", "chain"] {
-                let linked = sender.link(NodeId::new(2), false).await;
+                let linked = sender.report_link_state(NodeId::new(2), false).await;
                 linked.expect("the host runs");
                 let before = events.count(next);
                 while events.count(next) == before {

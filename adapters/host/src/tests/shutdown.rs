@@ -10,10 +10,10 @@ use tenure_core::node::output::HaltReason;
 use tenure_rt::{clock, spawn};
 
 /// A host that is asked to stop while its disk is busy with a request.
-async fn stops() -> (Rig, Conn) {
+async fn stopping_host() -> (Rig, Conn) {
     let rig = start(SyncMode::Thread, true);
     let conn = caller(&rig).await;
-    conn.request(1, request()).expect("there is room");
+    conn.try_submit(1, request()).expect("there is room");
     rig.events.wait_for("append 1", 1).await;
     rig.sender.stop().await;
     (rig, conn)
@@ -23,9 +23,9 @@ async fn stops() -> (Rig, Conn) {
 #[test]
 fn a_server_that_stops_owes_no_answers() {
     test(async {
-        let (rig, _conn) = stops().await;
+        let (rig, _conn) = stopping_host().await;
         // The request to stop is taken before this.
-        let told = rig.sender.link(NodeId::new(2), true).await;
+        let told = rig.sender.report_link_state(NodeId::new(2), true).await;
         told.expect("it still runs");
         rig.events.wait_for("promised", 1).await;
         assert!(!rig.end.is_finished(), "the disk has not answered yet");
@@ -39,7 +39,7 @@ fn a_server_that_stops_owes_no_answers() {
 #[test]
 fn a_server_that_stops_waits_a_second_at_most() {
     test(async {
-        let (rig, _conn) = stops().await;
+        let (rig, _conn) = stopping_host().await;
         let begun = clock::now();
         // The syncing thread is waited for at the very end.
         let let_sync = rig.let_sync.clone();
@@ -61,7 +61,7 @@ fn a_failed_sync_stops_the_server() {
     test(async {
         let rig = start(SyncMode::Thread, true);
         let conn = caller(&rig).await;
-        conn.request(1, request()).expect("there is room");
+        conn.try_submit(1, request()).expect("there is room");
         let broken = io::Error::other("the disk is gone");
         rig.let_sync.send(Err(broken)).expect("the disk lives");
         let end = rig.end.await.expect("the task lives");
@@ -69,7 +69,7 @@ fn a_failed_sync_stops_the_server() {
         assert!(message.contains("the log can't be synced"), "{message}");
         assert!(message.contains("the disk is gone"), "{message}");
         assert_eq!(rig.events.count("reply 1"), 0, "no client heard of it");
-        assert!(conn.request(2, request()).is_err());
+        assert!(conn.try_submit(2, request()).is_err());
     });
 }
 
@@ -83,7 +83,7 @@ fn a_halt_that_could_break_a_promise_lets_nothing_out() {
             Some(HaltReason::Unreadable { slot }),
         );
         let conn = caller(&rig).await;
-        conn.request(HALTING, request()).expect("there is room");
+        conn.try_submit(HALTING, request()).expect("there is room");
         let end = rig.end.await.expect("the task lives");
         assert!(matches!(
             end,
@@ -94,12 +94,12 @@ fn a_halt_that_could_break_a_promise_lets_nothing_out() {
 }
 
 /// A host that gets another role while its last group is being synced.
-async fn changes_role(reason: HaltReason) -> Rig {
+async fn host_changing_role(reason: HaltReason) -> Rig {
     let rig = start_halting(SyncMode::Thread, true, Some(reason));
     let conn = caller(&rig).await;
-    conn.request(1, request()).expect("there is room");
+    conn.try_submit(1, request()).expect("there is room");
     rig.events.wait_for("append 1", 1).await;
-    conn.request(HALTING, request()).expect("there is room");
+    conn.try_submit(HALTING, request()).expect("there is room");
     rig.events.wait_for("to caller", 1).await;
     rig
 }
@@ -111,10 +111,10 @@ fn a_server_of_another_role_answers_and_waits_for_its_disk() {
         let epoch = Epoch::new(2);
         let change = ChangeId::new(7);
         for reason in [HaltReason::Role { epoch }, HaltReason::Removed { change }] {
-            let rig = changes_role(reason).await;
+            let rig = host_changing_role(reason).await;
             assert_eq!(rig.events.count(&format!("reply {HALTING}")), 1);
             // It still takes input, and does not stop.
-            let told = rig.sender.link(NodeId::new(2), true).await;
+            let told = rig.sender.report_link_state(NodeId::new(2), true).await;
             told.expect("it still runs");
             rig.events.wait_for("promised", 1).await;
             assert!(!rig.end.is_finished(), "the disk has not answered yet");
@@ -134,7 +134,7 @@ fn a_server_of_another_role_answers_and_waits_for_its_disk() {
 fn a_server_of_another_role_whose_disk_fails_is_not_opened_again() {
     test(async {
         let epoch = Epoch::new(2);
-        let rig = changes_role(HaltReason::Role { epoch }).await;
+        let rig = host_changing_role(HaltReason::Role { epoch }).await;
         let broken = io::Error::other("the disk is gone");
         rig.let_sync.send(Err(broken)).expect("the disk lives");
         let end = rig.end.await.expect("the task lives");
@@ -147,7 +147,7 @@ fn a_server_of_another_role_whose_disk_fails_is_not_opened_again() {
 fn a_server_of_another_role_hears_of_all_that_its_disk_was_doing() {
     test(async {
         let epoch = Epoch::new(2);
-        let rig = changes_role(HaltReason::Role { epoch }).await;
+        let rig = host_changing_role(HaltReason::Role { epoch }).await;
         rig.is_broken.store(true, Ordering::Relaxed);
         for _ in 0..8 {
             rig.let_sync.send(Ok(())).expect("the disk lives");

@@ -73,23 +73,28 @@ impl Drop for GatedSnapshots {
 }
 
 impl SnapshotStore<Slot> for GatedSnapshots {
-    fn chunk(&mut self, _: Slot, index: u32, _: &Bytes) -> io::Result<()> {
+    fn write_chunk(&mut self, _: Slot, index: u32, _: &Bytes) -> io::Result<()> {
         self.wait(&format!("chunk {index}")).map(drop)
     }
 
-    fn receive(&mut self, received: SnapshotRestorePlan) {
+    fn begin_receive(&mut self, received: SnapshotRestorePlan) {
         self.events.add(format!("receives {}", received.id.slot));
     }
 
-    fn give_up(&mut self) -> io::Result<()> {
+    fn abort_snapshot(&mut self) -> io::Result<()> {
         self.wait("give up").map(drop)
     }
 
-    fn done(&mut self, _: SnapshotId, _: u32, _: &[SnapshotId]) -> io::Result<SnapshotOutcome> {
+    fn finish_snapshot(
+        &mut self,
+        _: SnapshotId,
+        _: u32,
+        _: &[SnapshotId],
+    ) -> io::Result<SnapshotOutcome> {
         self.wait("done")
     }
 
-    fn load(&mut self, _: SnapshotId, _: u32) -> io::Result<Option<Bytes>> {
+    fn load_chunk(&mut self, _: SnapshotId, _: u32) -> io::Result<Option<Bytes>> {
         self.wait("load").map(|_| Some(Bytes::from_static(b"it")))
     }
 
@@ -97,7 +102,7 @@ impl SnapshotStore<Slot> for GatedSnapshots {
         self.wait(&format!("truncate {upto}")).map(drop)
     }
 
-    fn tidy(&mut self) -> io::Result<()> {
+    fn remove_truncated(&mut self) -> io::Result<()> {
         self.wait("tidy").map(drop)
     }
 }
@@ -110,7 +115,7 @@ impl Log for Disk {
         Ok(Appended::Yes)
     }
 
-    fn keeper(&mut self) -> Option<Box<dyn SnapshotStore<Slot>>> {
+    fn take_snapshot_store(&mut self) -> Option<Box<dyn SnapshotStore<Slot>>> {
         Some(Box::new(self.keeper.take()?))
     }
 
@@ -129,7 +134,7 @@ impl Log for Disk {
         })
     }
 
-    fn promise(&mut self, ballot: Ballot, _: Option<Membership>) -> DiskJob<()> {
+    fn store_promise(&mut self, ballot: Ballot, _: Option<Membership>) -> DiskJob<()> {
         self.events.add(format!("promise {}", ballot.round));
         Box::new(|| Ok(()))
     }
@@ -186,15 +191,15 @@ impl Rig {
     }
 
     /// Lets the node request these outputs in the next round.
-    async fn wants(&self, outputs: Vec<Output>) {
+    async fn emit(&self, outputs: Vec<Output>) {
         for output in outputs {
             self.want.send(output).expect("the node lives");
         }
-        let linked = self.sender.link(NodeId::new(2), true).await;
+        let linked = self.sender.report_link_state(NodeId::new(2), true).await;
         linked.expect("the host runs");
     }
 
-    fn lets(&self, kept: io::Result<SnapshotOutcome>) {
+    fn finish_job(&self, kept: io::Result<SnapshotOutcome>) {
         self.may.send(kept).expect("the keeper lives");
     }
 }
@@ -231,7 +236,7 @@ fn truncate(upto: u64) -> Output {
 fn promise(round: u64) -> Output {
     let mut ballot = Ballot::ZERO;
     for _ in 0..round {
-        ballot = ballot.above(NodeId::new(1));
+        ballot = ballot.next_for(NodeId::new(1));
     }
     Output::Promise {
         ballot,
@@ -243,14 +248,14 @@ fn promise(round: u64) -> Output {
 fn a_snapshot_is_written_beside_the_loop() {
     test(async {
         let rig = Rig::start();
-        rig.wants(vec![chunk(0), chunk(1), done()]).await;
+        rig.emit(vec![chunk(0), chunk(1), done()]).await;
         rig.events.wait_for("begins chunk 0", 1).await;
         // The disk is slow, and the loop does not wait for it.
-        rig.wants(vec![promise(1)]).await;
+        rig.emit(vec![promise(1)]).await;
         rig.events.wait_for("promised", 1).await;
         assert_eq!(rig.events.count("ends chunk 0"), 0);
         for _ in 0..3 {
-            rig.lets(Ok(SnapshotOutcome::Durable));
+            rig.finish_job(Ok(SnapshotOutcome::Durable));
         }
         rig.events.wait_for("durable", 1).await;
         let told = rig.events.all();
@@ -267,16 +272,16 @@ fn a_snapshot_is_written_beside_the_loop() {
 fn a_snapshot_that_was_given_up_stops_nothing() {
     test(async {
         let rig = Rig::start();
-        rig.wants(vec![chunk(0), done()]).await;
-        rig.lets(Ok(SnapshotOutcome::Durable));
-        rig.lets(Ok(SnapshotOutcome::GivenUp("no room".to_owned())));
+        rig.emit(vec![chunk(0), done()]).await;
+        rig.finish_job(Ok(SnapshotOutcome::Durable));
+        rig.finish_job(Ok(SnapshotOutcome::GivenUp("no room".to_owned())));
         rig.events.wait_for("failed", 1).await;
         // The same holds for a chunk for a peer that can't be read.
         let load = || Output::LoadChunk { id: id(), index: 0 };
-        rig.wants(vec![load(), load()]).await;
-        rig.lets(Err(io::Error::other("rotten")));
+        rig.emit(vec![load(), load()]).await;
+        rig.finish_job(Err(io::Error::other("rotten")));
         rig.events.wait_for("loaded None", 1).await;
-        rig.lets(Ok(SnapshotOutcome::Durable));
+        rig.finish_job(Ok(SnapshotOutcome::Durable));
         rig.events.wait_for("loaded Some(b\"it\")", 1).await;
         rig.sender.stop().await;
         assert!(matches!(rig.end.await, Ok(Ok(()))));
@@ -307,19 +312,19 @@ fn a_snapshot_of_a_peer_is_read_back_beside_the_loop() {
             bytes,
             received,
         };
-        rig.wants(vec![first, chunk(1), done()]).await;
+        rig.emit(vec![first, chunk(1), done()]).await;
         for _ in 0..2 {
-            rig.lets(Ok(SnapshotOutcome::Durable));
+            rig.finish_job(Ok(SnapshotOutcome::Durable));
         }
         rig.events.wait_for("begins done", 1).await;
-        rig.wants(vec![promise(1)]).await;
+        rig.emit(vec![promise(1)]).await;
         rig.events.wait_for("promised", 1).await;
         assert_eq!(rig.events.count("receives 7"), 1, "with its first chunk");
-        rig.lets(Ok(SnapshotOutcome::Restored(Box::default())));
+        rig.finish_job(Ok(SnapshotOutcome::Restored(Box::default())));
         rig.events.wait_for("restored", 1).await;
-        rig.wants(vec![chunk(0), done()]).await;
-        rig.lets(Ok(SnapshotOutcome::Durable));
-        rig.lets(Ok(SnapshotOutcome::Bad("it is none".to_owned())));
+        rig.emit(vec![chunk(0), done()]).await;
+        rig.finish_job(Ok(SnapshotOutcome::Durable));
+        rig.finish_job(Ok(SnapshotOutcome::Bad("it is none".to_owned())));
         rig.events.wait_for("bad", 1).await;
         assert_eq!(rig.events.count("durable"), 0);
     });
@@ -329,9 +334,9 @@ fn a_snapshot_of_a_peer_is_read_back_beside_the_loop() {
 fn a_disk_that_fails_under_a_snapshot_stops_the_server() {
     test(async {
         let rig = Rig::start();
-        rig.wants(vec![chunk(0), done()]).await;
-        rig.lets(Ok(SnapshotOutcome::Durable));
-        rig.lets(Err(io::Error::other("no more")));
+        rig.emit(vec![chunk(0), done()]).await;
+        rig.finish_job(Ok(SnapshotOutcome::Durable));
+        rig.finish_job(Err(io::Error::other("no more")));
         let ended = rig.end.await.expect("it does not panic");
         let said = ended.expect_err("it must not go on").to_string();
         assert_eq!(
@@ -348,12 +353,12 @@ fn a_disk_that_fails_under_a_snapshot_stops_the_server() {
 fn a_disk_is_closed_when_no_thread_makes_a_snapshot_there_any_more() {
     test(async {
         let rig = Rig::start();
-        rig.wants(vec![chunk(0)]).await;
+        rig.emit(vec![chunk(0)]).await;
         rig.events.wait_for("begins chunk 0", 1).await;
         let epoch = Epoch::new(2);
         let reason = HaltReason::Role { epoch };
-        rig.lets(Ok(SnapshotOutcome::Durable));
-        rig.wants(vec![Output::Halt { reason }]).await;
+        rig.finish_job(Ok(SnapshotOutcome::Durable));
+        rig.emit(vec![Output::Halt { reason }]).await;
         let end = rig.end.await.expect("the task lives");
         assert!(matches!(end, Err(HostError::Halt(_))), "{end:?}");
         let told = rig.events.all();
@@ -368,21 +373,21 @@ fn a_disk_is_closed_when_no_thread_makes_a_snapshot_there_any_more() {
 fn a_promise_waits_for_a_truncation_and_the_next_one_for_both() {
     test(async {
         let rig = Rig::start();
-        rig.wants(vec![truncate(5)]).await;
+        rig.emit(vec![truncate(5)]).await;
         rig.events.wait_for("begins truncate 5", 1).await;
-        rig.wants(vec![promise(1), truncate(6)]).await;
+        rig.emit(vec![promise(1), truncate(6)]).await;
         // Only the last one counts.
-        rig.wants(vec![truncate(7)]).await;
+        rig.emit(vec![truncate(7)]).await;
         rig.events.wait_for("link", 3).await;
         assert_eq!(rig.events.count("promise 1"), 0);
-        rig.lets(Ok(SnapshotOutcome::Durable));
+        rig.finish_job(Ok(SnapshotOutcome::Durable));
         // The promise does not wait for the removal of files.
         rig.events.wait_for("promise 1", 1).await;
         rig.events.wait_for("begins tidy", 1).await;
         assert_eq!(rig.events.count("ends tidy"), 0);
-        rig.lets(Ok(SnapshotOutcome::Durable));
+        rig.finish_job(Ok(SnapshotOutcome::Durable));
         rig.events.wait_for("begins truncate 7", 1).await;
-        rig.lets(Ok(SnapshotOutcome::Durable));
+        rig.finish_job(Ok(SnapshotOutcome::Durable));
         rig.events.wait_for("truncated 7", 1).await;
         let told = rig.events.all();
         let place = |what: &str| told.iter().position(|event| event == what);
@@ -397,14 +402,14 @@ fn a_promise_waits_for_a_truncation_and_the_next_one_for_both() {
 fn a_truncation_begins_when_nothing_stands_before_it() {
     test(async {
         let rig = Rig::start();
-        rig.wants(vec![chunk(0), truncate(5)]).await;
+        rig.emit(vec![chunk(0), truncate(5)]).await;
         rig.events.wait_for("begins chunk 0", 1).await;
-        rig.wants(vec![promise(1)]).await;
+        rig.emit(vec![promise(1)]).await;
         rig.events.wait_for("promised", 1).await;
         assert_eq!(rig.events.count("begins truncate 5"), 0);
-        rig.lets(Ok(SnapshotOutcome::Durable));
+        rig.finish_job(Ok(SnapshotOutcome::Durable));
         rig.events.wait_for("begins truncate 5", 1).await;
-        rig.lets(Ok(SnapshotOutcome::Durable));
+        rig.finish_job(Ok(SnapshotOutcome::Durable));
         rig.events.wait_for("truncated 5", 1).await;
     });
 }
@@ -416,13 +421,13 @@ fn a_full_queue_is_an_answer() {
         let rig = Rig::start();
         let max =
             u32::try_from(tenure_core::base::limits::SNAPSHOT_CHUNKS_OPEN).expect("it is small");
-        rig.wants((0..=max).map(chunk).collect()).await;
+        rig.emit((0..=max).map(chunk).collect()).await;
         rig.events.wait_for(&format!("stored {max}"), 1).await;
         assert_eq!(rig.events.count("stored 0"), 0);
-        rig.wants(vec![done(), done()]).await;
+        rig.emit(vec![done(), done()]).await;
         rig.events.wait_for("failed", 1).await;
         for _ in 0..=max {
-            rig.lets(Ok(SnapshotOutcome::Durable));
+            rig.finish_job(Ok(SnapshotOutcome::Durable));
         }
         rig.events.wait_for("durable", 1).await;
     });

@@ -34,7 +34,7 @@ pub(crate) fn check(state: &AppState, head: &RequestHead) -> Result<(), Problem>
         }
         // With TLS the certificate proves that the host name belongs to this server.
         None if head.source.user() != AuthenticatedUser::Local => Ok(()),
-        None => check_names(state, &head.parts),
+        None => check_host_names(state, &head.parts),
     }
 }
 
@@ -51,14 +51,14 @@ enum HostKind {
 }
 
 impl HostKind {
-    fn by(name: &Authority, state: &AppState) -> Self {
+    fn classify(name: &Authority, state: &AppState) -> Self {
         let host = name.host();
         let host = host.strip_suffix('.').unwrap_or(host);
         let is_address = host.trim_matches(['[', ']']).parse::<IpAddr>().is_ok();
         let is_host_of = |address: &String| {
             Address::meant(address).is_ok_and(|known| known.host().eq_ignore_ascii_case(host))
         };
-        let (config, names) = (state.config.now(), state.given.names());
+        let (config, names) = (state.config.current(), state.given.host_names());
         let mut members = config.shared().members().iter();
         if is_address
             || host.eq_ignore_ascii_case("localhost")
@@ -74,10 +74,10 @@ impl HostKind {
     }
 }
 
-fn check_names(state: &AppState, head: &Parts) -> Result<(), Problem> {
+fn check_host_names(state: &AppState, head: &Parts) -> Result<(), Problem> {
     let headers = &head.headers;
     let origin = headers.get(ORIGIN);
-    if origin.is_none() && !is_of_browser(headers) {
+    if origin.is_none() && !is_from_browser(headers) {
         return Ok(());
     }
     let host = headers.get(HOST).and_then(|host| host.to_str().ok());
@@ -85,7 +85,7 @@ fn check_names(state: &AppState, head: &Parts) -> Result<(), Problem> {
     // Browsers accept host names that the standard does not allow.
     let by = |host: &str| {
         host.parse()
-            .map_or(HostKind::Anywhere, |name| HostKind::by(&name, state))
+            .map_or(HostKind::Anywhere, |name| HostKind::classify(&name, state))
     };
     let named = host.map_or(HostKind::Here, by);
     if named == HostKind::Anywhere {
@@ -106,6 +106,6 @@ fn check_names(state: &AppState, head: &Parts) -> Result<(), Problem> {
 
 /// Whether a browser sent the request. No script can remove `Accept-Language`, and few other
 /// clients send it.
-fn is_of_browser(headers: &HeaderMap) -> bool {
+fn is_from_browser(headers: &HeaderMap) -> bool {
     headers.contains_key(ACCEPT_LANGUAGE) && !headers.contains_key(SEC_FETCH_MODE)
 }

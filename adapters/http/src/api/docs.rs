@@ -4,7 +4,7 @@
 //! other hosts, and a policy enforces that.
 
 use crate::request::head::check_head;
-use crate::response::document::with_headers;
+use crate::response::document::response_with_headers;
 use crate::response::problem::{HandlerResult, Problem};
 use http::header::{CONTENT_ENCODING, CONTENT_SECURITY_POLICY, CONTENT_TYPE};
 use http::request::Parts;
@@ -21,20 +21,20 @@ const LICENSES: &str = include_str!("../../viewer/rapidoc-min.js.LICENSE.txt");
 const POLICY: &str = "frame-ancestors 'none'";
 
 /// `GET /docs`, and the files that this page loads.
-pub(crate) fn show(head: &Parts) -> HandlerResult {
+pub(crate) fn serve_viewer(head: &Parts) -> HandlerResult {
     check_head(head)?;
     let text = (CONTENT_TYPE, "text/plain; charset=utf-8");
     Ok(match head.uri.path() {
         "/docs" => {
             let html = (CONTENT_TYPE, "text/html; charset=utf-8");
-            with_headers([html, (CONTENT_SECURITY_POLICY, POLICY)], PAGE)
+            response_with_headers([html, (CONTENT_SECURITY_POLICY, POLICY)], PAGE)
         }
         "/docs/rapidoc-min.js" => {
             let script = (CONTENT_TYPE, "text/javascript; charset=utf-8");
-            with_headers([script, (CONTENT_ENCODING, "gzip")], VIEWER)
+            response_with_headers([script, (CONTENT_ENCODING, "gzip")], VIEWER)
         }
-        "/docs/LICENSE.txt" => with_headers([text], LICENSE),
-        "/docs/rapidoc-min.js.LICENSE.txt" => with_headers([text], LICENSES),
+        "/docs/LICENSE.txt" => response_with_headers([text], LICENSE),
+        "/docs/rapidoc-min.js.LICENSE.txt" => response_with_headers([text], LICENSES),
         _ => return Err(Problem::not_found("the documentation is at /docs")),
     })
 }

@@ -10,7 +10,7 @@ use serde::ser::{SerializeMap as _, Serializer as _};
 const MEMBER: &str = "warnings";
 
 /// Adds warnings to the answer, after those that it has.
-pub(crate) async fn add(answered: HandlerResult, warnings: Vec<String>) -> HandlerResult {
+pub(crate) async fn add_warnings(answered: HandlerResult, warnings: Vec<String>) -> HandlerResult {
     match answered {
         _ if warnings.is_empty() => answered,
         Ok(response) => Ok(add_to_document(response, warnings).await),
@@ -30,11 +30,11 @@ async fn add_to_document(response: Response, warnings: Vec<String>) -> Response 
     };
     let Ok(collected) = whole.collect().await;
     let json = collected.to_bytes();
-    let body = merged(&json, warnings).map_or_else(|_| json.clone().into(), Body::from);
+    let body = merge_into_json(&json, warnings).map_or_else(|_| json.clone().into(), Body::from);
     Response::from_parts(head, body)
 }
 
-fn merged(json: &[u8], more: Vec<String>) -> serde_json::Result<Vec<u8>> {
+fn merge_into_json(json: &[u8], more: Vec<String>) -> serde_json::Result<Vec<u8>> {
     let JsonMembers(members) = serde_json::from_slice(json)?;
     let (mut merged, mut warnings) = (Vec::new(), Vec::<String>::new());
     let mut serializer = serde_json::Serializer::new(&mut merged);

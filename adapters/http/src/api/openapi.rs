@@ -10,7 +10,7 @@
 
 use crate::api::routes::OPERATIONS;
 use crate::request::head::check_head;
-use crate::response::document::plain;
+use crate::response::document::ok_without_slot;
 use crate::response::problem::HandlerResult;
 use http::request::Parts;
 use schemars::generate::SchemaSettings;
@@ -39,7 +39,7 @@ pub(crate) static DOCUMENT: LazyLock<Value> = LazyLock::new(|| {
     let mut paths = Map::new();
     for operation in OPERATIONS {
         let on = paths.entry(operation.path).or_insert_with(|| json!({}));
-        on[operation.method.to_lowercase()] = operation.document(&mut schemas);
+        on[operation.method.to_lowercase()] = operation.to_openapi(&mut schemas);
     }
     json!({
         "openapi": "3.1.0",
@@ -60,7 +60,7 @@ pub(crate) static DOCUMENT: LazyLock<Value> = LazyLock::new(|| {
     })
 });
 
-pub(crate) fn show(head: &Parts) -> HandlerResult {
+pub(crate) fn serve_document(head: &Parts) -> HandlerResult {
     check_head(head)?;
-    Ok(plain(&*DOCUMENT))
+    Ok(ok_without_slot(&*DOCUMENT))
 }

@@ -4,10 +4,10 @@
 use crate::api::field_warnings;
 use crate::context::Context;
 use crate::handlers::lock_bodies::TicketBody;
-use crate::request::fields::{BODY_PATIENCE, read_within};
-use crate::request::params::{FieldSpec, IN_HEADER, Params, described};
-use crate::request::path::is_of_zone;
-use crate::response::problem::{HandlerResult, ProblemBody, refuse_if, status_of};
+use crate::request::fields::{BODY_TIMEOUT, read_body};
+use crate::request::params::{FieldSpec, IN_HEADER, Params, find_spec};
+use crate::request::path::is_zone_scoped;
+use crate::response::problem::{HandlerResult, ProblemBody, http_status, refuse_if};
 use crate::transport::body::Body;
 use bytes::Bytes;
 use http::StatusCode;
@@ -24,9 +24,9 @@ use tenure_core::wire::codes::{
 };
 
 /// The error codes of all operations that change something.
-const OF_CHANGES: &[Code] = &[OUTCOME_UNKNOWN, DISK_FULL, TOO_LONG, UNSUPPORTED_MEDIA_TYPE];
+const CHANGE_ERRORS: &[Code] = &[OUTCOME_UNKNOWN, DISK_FULL, TOO_LONG, UNSUPPORTED_MEDIA_TYPE];
 /// The error codes of all operations.
-const OF_ALL: &[Code] = &[BUSY, NO_QUORUM, NOT_READY, UNAUTHENTICATED, FORBIDDEN];
+const COMMON_ERRORS: &[Code] = &[BUSY, NO_QUORUM, NOT_READY, UNAUTHENTICATED, FORBIDDEN];
 
 type HandlerFuture = Pin<Box<dyn Future<Output = HandlerResult> + Send>>;
 
@@ -94,10 +94,10 @@ macro_rules! operations {
                 summary: $summary,
                 about: $about,
                 headers: &[],
-                fields: $crate::api::operation::fields_of($handler).0,
-                specs: $crate::api::operation::fields_of($handler).1,
+                fields: $crate::api::operation::handler_fields($handler).0,
+                specs: $crate::api::operation::handler_fields($handler).1,
                 body_bytes_max: $crate::request::fields::BODY_BYTES_MAX,
-                handler: |context, body| Box::pin($crate::api::operation::run(context, body, $handler)),
+                handler: |context, body| Box::pin($crate::api::operation::run_handler(context, body, $handler)),
                 needs: &[],
                 shows: &[],
                 answer: $answer,
@@ -109,14 +109,14 @@ macro_rules! operations {
 pub(crate) use operations;
 
 /// The names and the descriptions of the fields that a handler takes.
-pub(crate) const fn fields_of<P: Params, F>(
+pub(crate) const fn handler_fields<P: Params, F>(
     _: fn(Context, Box<P>) -> F,
 ) -> (&'static [&'static str], &'static [FieldSpec]) {
     (P::NAMES, P::SPECS)
 }
 
 /// Reads the fields of a request, and lets its handler answer.
-pub(crate) async fn run<P: Params, F: Future<Output = HandlerResult>>(
+pub(crate) async fn run_handler<P: Params, F: Future<Output = HandlerResult>>(
     mut context: Context,
     body: Bytes,
     handler: fn(Context, Box<P>) -> F,
@@ -124,37 +124,37 @@ pub(crate) async fn run<P: Params, F: Future<Output = HandlerResult>>(
     let fields = context.read_fields(&body)?;
     drop(body);
     let warnings = context.warnings();
-    field_warnings::add(handler(context, fields).await, warnings).await
+    field_warnings::add_warnings(handler(context, fields).await, warnings).await
 }
 
 impl ApiOperation {
     /// Answers a request.
-    pub(crate) async fn answer(&self, context: Context, body: Body) -> HandlerResult {
+    pub(crate) async fn handle_request(&self, context: Context, body: Body) -> HandlerResult {
         let mut said = Bytes::new();
         if self.has_fields() {
             // The client relies on its condition, so one without effect is refused.
             let has_condition = context.headers().contains_key(IF_MATCH);
             let is_ignored = has_condition && !self.headers.contains(&"If-Match");
             refuse_if(is_ignored, "If-Match", "this request supports no condition")?;
-            said = read_within(body, self.body_bytes_max, BODY_PATIENCE).await?;
+            said = read_body(body, self.body_bytes_max, BODY_TIMEOUT).await?;
         }
         // The answers to changes are small, and health checks and operators must not wait for room.
-        if self.method != "GET" || !is_of_zone(self.path) {
+        if self.method != "GET" || !is_zone_scoped(self.path) {
             return (self.handler)(context, said).await;
         }
-        let build = |is_repeated| (self.handler)(context.attempt(is_repeated), said.clone());
+        let build = |is_repeated| (self.handler)(context.for_attempt(is_repeated), said.clone());
         let limit = &context.state().answer_limit;
-        limit.admit(context.zone(), build).await
+        limit.build_within_limit(context.zone(), build).await
     }
 
     /// The description of one of its fields, headers or names in the address.
-    fn described(&self, name: &str) -> &'static FieldSpec {
-        let is_field = self.told().any(|field| field == name);
+    fn field_spec(&self, name: &str) -> &'static FieldSpec {
+        let is_field = self.documented_fields().any(|field| field == name);
         let own = self
             .specs
             .iter()
             .find(|spec| is_field && spec.name() == name);
-        own.unwrap_or_else(|| described(name))
+        own.unwrap_or_else(|| find_spec(name))
     }
 
     /// Whether it reads its fields. Health checks and metrics ignore them.
@@ -168,7 +168,7 @@ impl ApiOperation {
     }
 
     /// The fields that the document lists. The others have a header.
-    pub(crate) fn told(&self) -> impl Iterator<Item = &'static str> {
+    pub(crate) fn documented_fields(&self) -> impl Iterator<Item = &'static str> {
         let is_told = |name: &&str| IN_HEADER.iter().all(|(field, _)| field != name);
         self.fields.iter().copied().filter(is_told)
     }
@@ -185,16 +185,16 @@ impl ApiOperation {
     }
 
     /// The names in the braces of the path.
-    pub(crate) fn places(&self) -> impl Iterator<Item = &'static str> {
+    pub(crate) fn path_parameters(&self) -> impl Iterator<Item = &'static str> {
         let parts = self.path.split('{').skip(1);
         parts.filter_map(|part| part.split('}').next())
     }
 
     /// The status codes of its errors, each with the error codes.
-    pub(crate) fn problems(&self) -> BTreeMap<u16, Vec<&'static str>> {
+    pub(crate) fn error_codes_by_status(&self) -> BTreeMap<u16, Vec<&'static str>> {
         let has = |name| self.all_headers().any(|header| header == name);
         let (is_change, has_fields) = (self.method != "GET", self.has_fields());
-        let is_of_zone = is_of_zone(self.path);
+        let is_of_zone = is_zone_scoped(self.path);
         let changes_config = has("If-Match") && !is_of_zone;
         let sets: [(bool, &[Code]); 14] = [
             (is_of_zone, &[UNKNOWN_ZONE]),
@@ -205,17 +205,17 @@ impl ApiOperation {
             (has("Lock-Session"), &[BAD_PROOF, SESSION_GONE, MISSING]),
             (has("Idempotency-Key"), &[REQUEST_ID_REUSED, QUOTA]),
             (self.fields.contains(&"seq"), &[FORGOTTEN, SESSION_BUSY]),
-            (is_change, OF_CHANGES),
+            (is_change, CHANGE_ERRORS),
             (has("Sent-After"), &[BAD_VALUE, LATE]),
             (changes_config, &[CONFIG_MOVED, CONFIG_UNFIT]),
             (true, self.refuses),
             (is_of_zone, &[NOT_FOUND]),
-            (true, OF_ALL),
+            (true, COMMON_ERRORS),
         ];
         let sets = sets.iter().filter(|(applies, _)| *applies);
         let mut problems = BTreeMap::<u16, Vec<&str>>::new();
         for code in sets.flat_map(|(_, set)| *set) {
-            let names = problems.entry(status_of(*code).as_u16()).or_default();
+            let names = problems.entry(http_status(*code).as_u16()).or_default();
             if !names.contains(&code.name) {
                 names.push(code.name);
             }
@@ -230,57 +230,68 @@ impl ApiOperation {
     }
 
     /// The description of this operation in the document.
-    pub(crate) fn document(&self, schemas: &mut SchemaGenerator) -> Value {
+    pub(crate) fn to_openapi(&self, schemas: &mut SchemaGenerator) -> Value {
         let mut document = json!({
             "operationId": self.id,
             "tags": [if self.is_basic { "basics" } else { "advanced" }],
             "summary": self.summary,
             "description": self.about,
-            "parameters": self.parameters(),
-            "responses": self.responses(schemas),
+            "parameters": self.openapi_parameters(),
+            "responses": self.openapi_responses(schemas),
         });
         if self.has_body() {
-            document["requestBody"] = self.body();
+            document["requestBody"] = self.openapi_request_body();
         }
         document
     }
 
-    fn parameters(&self) -> Vec<Value> {
-        let places = self.places().map(|name| ("path", name));
+    fn openapi_parameters(&self) -> Vec<Value> {
+        let places = self.path_parameters().map(|name| ("path", name));
         let headers = self.all_headers().map(|name| ("header", name));
         let is_asked = !self.has_body();
-        let query = self.told().filter(|_| is_asked).map(|name| ("query", name));
+        let query = self
+            .documented_fields()
+            .filter(|_| is_asked)
+            .map(|name| ("query", name));
         let all = places.chain(headers).chain(query);
         let parameter = |(place, name)| {
             let is_needed = place == "path" || self.needs.contains(&name);
             let is_shown = is_needed || self.shows.contains(&name);
-            self.described(name).parameter(place, is_needed, is_shown)
+            self.field_spec(name)
+                .to_openapi_parameter(place, is_needed, is_shown)
         };
         all.map(parameter).collect()
     }
 
-    fn body(&self) -> Value {
-        let field = |name: &str| (name.to_owned(), self.described(name).schema());
-        let fields: Map<String, Value> = self.told().map(field).collect();
-        let needed: Vec<&str> = self.told().filter(|it| self.needs.contains(it)).collect();
+    fn openapi_request_body(&self) -> Value {
+        let field = |name: &str| (name.to_owned(), self.field_spec(name).schema());
+        let fields: Map<String, Value> = self.documented_fields().map(field).collect();
+        let needed: Vec<&str> = self
+            .documented_fields()
+            .filter(|it| self.needs.contains(it))
+            .collect();
         let mut schema =
             json!({"type": "object", "properties": fields, "additionalProperties": false});
         if !needed.is_empty() {
             schema["required"] = json!(needed);
         }
-        let body = json!({"schema": schema, "examples": {"example": {"value": self.example()}}});
+        let body =
+            json!({"schema": schema, "examples": {"example": {"value": self.example_body()}}});
         let content = json!({"application/json": body, "application/x-www-form-urlencoded": body});
         json!({"required": !needed.is_empty(), "content": content})
     }
 
     /// The fields of its example, without those in the address and the headers.
-    pub(crate) fn example(&self) -> Map<String, Value> {
+    pub(crate) fn example_body(&self) -> Map<String, Value> {
         let is_shown = |name: &&str| self.needs.contains(name) || self.shows.contains(name);
-        let example = |name: &str| (name.to_owned(), self.described(name).example());
-        self.told().filter(is_shown).map(example).collect()
+        let example = |name: &str| (name.to_owned(), self.field_spec(name).example());
+        self.documented_fields()
+            .filter(is_shown)
+            .map(example)
+            .collect()
     }
 
-    fn responses(&self, schemas: &mut SchemaGenerator) -> Map<String, Value> {
+    fn openapi_responses(&self, schemas: &mut SchemaGenerator) -> Map<String, Value> {
         let document = |schema: Schema| json!({"application/json": {"schema": schema}});
         let text = json!({"schema": {"type": "string"}});
         let done = match self.answer {
@@ -306,10 +317,10 @@ impl ApiOperation {
         }
         if let ResponseForm::JsonOrTicket(_) = self.answer {
             let about = "The claim is waiting.";
-            add("202", about, document(json_of::<TicketBody>(schemas)));
+            add("202", about, document(schema_for::<TicketBody>(schemas)));
         }
-        let problem = json_of::<ProblemBody>(schemas);
-        for (status, codes) in self.problems() {
+        let problem = schema_for::<ProblemBody>(schemas);
+        for (status, codes) in self.error_codes_by_status() {
             let about = format!("`{}`", codes.join("`, `"));
             let content = json!({"application/problem+json": {"schema": problem}});
             add(&status.to_string(), &about, content);
@@ -319,6 +330,6 @@ impl ApiOperation {
 }
 
 /// The schema of a document, generated from the struct that is serialized.
-pub(crate) fn json_of<T: JsonSchema>(schemas: &mut SchemaGenerator) -> Schema {
+pub(crate) fn schema_for<T: JsonSchema>(schemas: &mut SchemaGenerator) -> Schema {
     schemas.subschema_for::<T>()
 }

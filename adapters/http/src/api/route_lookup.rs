@@ -8,12 +8,12 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::LazyLock;
 
-/// The routes of each [`area`]. Those with a verb are first, since the name of a user may contain a
+/// The routes of each [`resource_segment`]. Those with a verb are first, since the name of a user may contain a
 /// `:`, and only a known verb is one.
 static TABLE: LazyLock<BTreeMap<&[u8], Vec<Route>>> = LazyLock::new(|| {
     let mut table = BTreeMap::<_, Vec<Route>>::new();
     for operation in OPERATIONS {
-        let routes = table.entry(area(operation.path)).or_default();
+        let routes = table.entry(resource_segment(operation.path)).or_default();
         match routes.iter_mut().find(|it| it.path == operation.path) {
             Some(route) => route.operations.push(operation),
             None => routes.push(Route::new(operation)),
@@ -46,14 +46,14 @@ enum PathPlaceholders {
 }
 
 /// The second part of a path, such as `locks`. It is never a name that a client chooses.
-fn area(path: &str) -> &[u8] {
+fn resource_segment(path: &str) -> &[u8] {
     let part = path.as_bytes().split(|byte| *byte == b'/').nth(2);
     part.unwrap_or_default()
 }
 
 /// The operation with this method and address, and the position of the name in `path`. Of an address
 /// with two names that includes both. None if there is nothing at this address.
-pub(crate) fn find(
+pub(crate) fn find_operation(
     method: &Method,
     path: &str,
 ) -> Result<Option<(&'static ApiOperation, Range<usize>)>, Problem> {
@@ -61,8 +61,12 @@ pub(crate) fn find(
         &Method::HEAD => "GET",
         method => method.as_str(),
     };
-    let routes = TABLE.get(area(path)).map_or(&[][..], Vec::as_slice);
-    let found = routes.iter().find_map(|it| Some((it, it.name_in(path)?)));
+    let routes = TABLE
+        .get(resource_segment(path))
+        .map_or(&[][..], Vec::as_slice);
+    let found = routes
+        .iter()
+        .find_map(|it| Some((it, it.match_name(path)?)));
     let Some((route, name)) = found else {
         return Ok(None);
     };
@@ -73,7 +77,7 @@ pub(crate) fn find(
         }
         None => {
             let has_verb = method == "POST" && name.contains(':');
-            let unknown_verb = has_verb.then(|| route.unknown_verb(routes)).flatten();
+            let unknown_verb = has_verb.then(|| route.unknown_verb_error(routes)).flatten();
             Err(unknown_verb.unwrap_or_else(|| route.method_not_allowed()))
         }
     }
@@ -104,7 +108,7 @@ impl Route {
     }
 
     /// The name in an address of this route, still escaped. None if the address is another one.
-    fn name_in<'a>(&self, path: &'a str) -> Option<&'a str> {
+    fn match_name<'a>(&self, path: &'a str) -> Option<&'a str> {
         let name = path.strip_suffix(self.after)?.strip_prefix(self.before)?;
         let is_part = |part: &str| !part.is_empty() && !part.contains('/');
         let is_name = match self.names {
@@ -120,7 +124,7 @@ impl Route {
     }
 
     /// The error that names the verbs which `routes` add to this path. None if they add none.
-    fn unknown_verb(&self, routes: &[Self]) -> Option<Problem> {
+    fn unknown_verb_error(&self, routes: &[Self]) -> Option<Problem> {
         let rests = routes
             .iter()
             .filter_map(|it| it.path.strip_prefix(self.path));
@@ -128,7 +132,10 @@ impl Route {
         Some(Problem::not_found(match verbs.split_last()? {
             (only, []) => format!("the only action here is {only}"),
             (last, others) => {
-                let name = self.operations[0].places().next().unwrap_or_default();
+                let name = self.operations[0]
+                    .path_parameters()
+                    .next()
+                    .unwrap_or_default();
                 let others = others.join(", ");
                 format!("the actions of a {name} are {others} and {last}")
             }
@@ -143,7 +150,7 @@ impl Route {
 
 #[cfg(test)]
 mod tests {
-    use super::find;
+    use super::find_operation;
     use crate::api::routes::OPERATIONS;
 
     /// Fails for a row that another one hides, or whose path has a form that the table does not know.
@@ -152,7 +159,7 @@ mod tests {
         for operation in OPERATIONS {
             let path = operation.path.replace('{', "<").replace('}', ">");
             let method = operation.method.parse().expect("it is a method");
-            let found = find(&method, &path).expect("it has this method");
+            let found = find_operation(&method, &path).expect("it has this method");
             let (found, name) = found.expect("it has this address");
             assert_eq!(found.id, operation.id);
             let names = path.find('<').zip(path.rfind('>'));

@@ -2,15 +2,15 @@
 //! for people.
 
 use crate::api::operation::ApiOperation;
-use crate::api::route_lookup::find;
+use crate::api::route_lookup::find_operation;
 use crate::api::{csrf, docs, openapi};
 use crate::context::{AppState, Context};
-use crate::handlers::health::healthy;
-use crate::request::authentication::check_caller;
+use crate::handlers::health::healthy_response;
+use crate::request::authentication::require_authentication;
 use crate::request::head::{RequestHead, check_head};
-use crate::request::path::{enter_zone, is_of_zone};
+use crate::request::path::{is_zone_scoped, resolve_zone_prefix};
 use crate::request::trace::TracedRequest;
-use crate::response::document::with_headers;
+use crate::response::document::response_with_headers;
 use crate::response::problem::{HandlerResult, Problem};
 use crate::transport::body::{Body, Request, Response};
 use crate::transport::request_source::Source;
@@ -62,18 +62,18 @@ impl Router {
             Ok(RouteOutcome::Operation(operation, context, body)) => {
                 let certificate = context.certificate();
                 select! { biased;
-                    answered = operation.answer(context, body) => answered,
-                    problem = certificate.ends() => Err(problem),
+                    answered = operation.handle_request(context, body) => answered,
+                    problem = certificate.wait_until_invalid() => Err(problem),
                 }
             }
             Ok(RouteOutcome::Page(page)) => Ok(page),
             Err(problem) => Err(problem),
         };
         let response = match traced {
-            Some(traced) => traced.end(answered),
+            Some(traced) => traced.finish(answered),
             None => answered.unwrap_or_else(Problem::into_response),
         };
-        framed(response, is_head)
+        finish_body_framing(response, is_head)
     }
 
     fn route(
@@ -87,21 +87,21 @@ impl Router {
         match self {
             Self::Ready(state) => {
                 csrf::check(state, &head)?;
-                enter_zone(&state.config, &mut head)?;
-                check_caller(&head)?;
-                match page_at(head.parts.uri.path()) {
-                    Some(page) => show(&head.parts, || page(state, &head.parts)),
-                    None => operation_for(state, head, body),
+                resolve_zone_prefix(&state.config, &mut head)?;
+                require_authentication(&head)?;
+                match find_page(head.parts.uri.path()) {
+                    Some(page) => serve_page(&head.parts, || page(state, &head.parts)),
+                    None => route_to_operation(state, head, body),
                 }
             }
             Self::Full(state) => {
                 csrf::check(state, &head)?;
-                check_caller(&head)?;
+                require_authentication(&head)?;
                 let path = head.parts.uri.path();
                 if HEALTH.contains(&path) {
-                    return operation_for(state, head, body);
+                    return route_to_operation(state, head, body);
                 }
-                find(&head.parts.method, path)?;
+                find_operation(&head.parts.method, path)?;
                 let detail = format!(
                     "this server has reached its limit of {} connections: use another server, and close unused \
                      connections",
@@ -110,7 +110,7 @@ impl Router {
                 Err(Problem::new(codes::BUSY, detail))
             }
             Self::Waiting(why) => match head.parts.uri.path() {
-                "/healthz" => show(&head.parts, || Ok(healthy())),
+                "/healthz" => serve_page(&head.parts, || Ok(healthy_response())),
                 _ => Err(Problem::new(codes::NOT_READY, why.borrow().clone())),
             },
         }
@@ -118,22 +118,22 @@ impl Router {
 }
 
 /// The page for people at this address. These are no operations of the API.
-fn page_at(path: &str) -> Option<fn(&AppState, &Parts) -> HandlerResult> {
+fn find_page(path: &str) -> Option<fn(&AppState, &Parts) -> HandlerResult> {
     let is_file = |name: &str| !name.is_empty() && !name.contains('/');
     Some(match path {
-        "/" | "/ui/" => |_, _| Ok(ui::home()),
-        "/ui" => |_, head| ui::page(head),
-        _ if path.starts_with("/ui/") => |_, head| ui::file(head),
-        "/docs" => |_, head| docs::show(head),
-        _ if path.strip_prefix("/docs/").is_some_and(is_file) => |_, head| docs::show(head),
-        "/openapi.json" => |_, head| openapi::show(head),
-        "/ca.crt" => |state, _| certificate(state),
+        "/" | "/ui/" => |_, _| Ok(ui::redirect_to_dashboard()),
+        "/ui" => |_, head| ui::serve_page(head),
+        _ if path.starts_with("/ui/") => |_, head| ui::serve_file(head),
+        "/docs" => |_, head| docs::serve_viewer(head),
+        _ if path.strip_prefix("/docs/").is_some_and(is_file) => |_, head| docs::serve_viewer(head),
+        "/openapi.json" => |_, head| openapi::serve_document(head),
+        "/ca.crt" => |state, _| serve_ca_certificate(state),
         _ => return None,
     })
 }
 
 /// Answers with a page, which can only be read.
-fn show(head: &Parts, page: impl FnOnce() -> HandlerResult) -> Result<RouteOutcome, Problem> {
+fn serve_page(head: &Parts, page: impl FnOnce() -> HandlerResult) -> Result<RouteOutcome, Problem> {
     match head.method {
         Method::GET | Method::HEAD => page().map(RouteOutcome::Page),
         _ => Err(Problem::method_not_allowed("GET")),
@@ -141,14 +141,14 @@ fn show(head: &Parts, page: impl FnOnce() -> HandlerResult) -> Result<RouteOutco
 }
 
 /// Passes a request to the operation at its address.
-fn operation_for(
+fn route_to_operation(
     state: &Arc<AppState>,
     head: RequestHead,
     body: Body,
 ) -> Result<RouteOutcome, Problem> {
     let path = head.parts.uri.path();
-    let found = find(&head.parts.method, path)?;
-    if is_of_zone(path) && !state.config.now().takes_clients() {
+    let found = find_operation(&head.parts.method, path)?;
+    if is_zone_scoped(path) && !state.config.current().takes_clients() {
         let detail = "this is a quorum-only server, which serves no clients: use another one";
         return Err(Problem::new(codes::NOT_READY, detail));
     }
@@ -165,7 +165,7 @@ fn operation_for(
 
 /// Removes the body from the answer to `HEAD`. Hyper states only the length of a body that it sends,
 /// so this states that of the others.
-fn framed(mut response: Response, is_head: bool) -> Response {
+fn finish_body_framing(mut response: Response, is_head: bool) -> Response {
     if is_head || response.body().is_end_stream() {
         let body = std::mem::replace(response.body_mut(), Body::empty());
         if let Some(length) = body.size_hint().exact() {
@@ -176,9 +176,12 @@ fn framed(mut response: Response, is_head: bool) -> Response {
 }
 
 /// The certificate with which clients verify the servers of this cluster.
-fn certificate(state: &AppState) -> HandlerResult {
+fn serve_ca_certificate(state: &AppState) -> HandlerResult {
     let none = || Problem::not_found("this server uses no TLS, and has no certificate");
-    let secure = state.keyring.now().cluster.ok_or_else(none)?;
+    let secure = state.keyring.current().cluster.ok_or_else(none)?;
     let kind = (CONTENT_TYPE, "application/x-pem-file");
-    Ok(with_headers([kind], secure.certificate.to_string()))
+    Ok(response_with_headers(
+        [kind],
+        secure.certificate.to_string(),
+    ))
 }

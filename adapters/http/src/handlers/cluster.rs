@@ -1,9 +1,9 @@
 //! The servers of the cluster, and which of them leads.
 
-use crate::context::{Context, unexpected};
-use crate::handlers::config::role;
+use crate::context::{Context, reply_to_problem};
+use crate::handlers::config::role_name;
 use crate::request::params::requests;
-use crate::response::document::{documents, ok};
+use crate::response::document::{documents, ok_at_slot};
 use crate::response::problem::{HandlerResult, Problem};
 use tenure_core::base::ids::NodeId;
 use tenure_core::config::{Config, Member, Role};
@@ -36,13 +36,13 @@ documents! {
         client: &'a str = &member.client,
         location: &'a str = &member.location,
         /// If it is no full voter: `observer`, or `quorum-only`, which takes no clients.
-        role?: Option<&'static str> = (member.role != Role::Voter).then(|| role(member.role)),
+        role?: Option<&'static str> = (member.role != Role::Voter).then(|| role_name(member.role)),
         leader: bool = leader == Some(member.node),
     }
 }
 
 /// The node's reply about the servers, as a document.
-pub(crate) fn servers(config: &Config, reply: Reply) -> HandlerResult {
+pub(crate) fn servers_response(config: &Config, reply: Reply) -> HandlerResult {
     let Reply::Servers {
         nodes,
         leader,
@@ -50,7 +50,7 @@ pub(crate) fn servers(config: &Config, reply: Reply) -> HandlerResult {
         digest,
     } = reply
     else {
-        return Err(unexpected(reply));
+        return Err(reply_to_problem(reply));
     };
     let members = config.members().iter();
     let servers = members.filter(|member| nodes.contains(&member.node));
@@ -63,12 +63,12 @@ pub(crate) fn servers(config: &Config, reply: Reply) -> HandlerResult {
         digest: config.takes_clients().then(|| format!("{digest:016x}")),
         servers: servers.collect(),
     };
-    Ok(ok(applied, &body))
+    Ok(ok_at_slot(applied, &body))
 }
 
 pub(crate) async fn show(context: Context, _: Box<()>) -> HandlerResult {
-    let reply = context.read(ClientRequest::Servers).await?;
-    servers(&context.config(), reply)
+    let reply = context.query_node(ClientRequest::Servers).await?;
+    servers_response(&context.config(), reply)
 }
 
 /// Asks another server to lead: the fittest one, unless the request names it.
@@ -82,7 +82,7 @@ pub(crate) async fn transfer_leader(
         return Err(Problem::bad_value("to", "expected the id of a member"));
     }
     let reply = context
-        .read(ClientRequest::Admin(Admin::HandOver { to }))
+        .query_node(ClientRequest::Admin(Admin::HandOver { to }))
         .await?;
-    servers(&context.config(), reply)
+    servers_response(&context.config(), reply)
 }

@@ -1,11 +1,11 @@
 //! Requests about the shared configuration: read it, read its history, and change it.
 
-use crate::context::{Context, unexpected};
-use crate::handlers::config::change::{hash, is_alone, marked};
+use crate::context::{Context, reply_to_problem};
+use crate::handlers::config::change::{format_config_hash, require_only_field, versioned_response};
 use crate::handlers::users::{RightBody, RuleBody};
 use crate::request::keys::to_hex;
 use crate::request::params::{Inspect, requests};
-use crate::response::document::{documents, labelled};
+use crate::response::document::{documents, mark_if_stale};
 use crate::response::problem::{HandlerResult, Problem};
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -34,10 +34,10 @@ documents! {
     struct ConfigBody<'a> of(shared: &'a SharedConfig, used: &[ZoneUsage]) {
         cluster: String = shared.cluster().to_string(),
         /// The number of the last change, which is also the `ETag`.
-        change: u64 = shared.mark().change.get(),
-        hash: String = hash(shared.mark()),
+        change: u64 = shared.version().change.get(),
+        hash: String = format_config_hash(shared.version()),
         epoch: u64 = shared.epoch().get(),
-        members: Vec<MemberBody<'a>> = MemberBody::all(shared),
+        members: Vec<MemberBody<'a>> = MemberBody::list_from_config(shared),
         zones: Vec<ZoneBody<'a>> = zip(shared.zones(), used)
             .map(|((id, zone), used)| ZoneBody::of(shared, *id, zone, used))
             .collect(),
@@ -54,9 +54,9 @@ documents! {
         client: &'a str = &member.client,
         http: &'a str = &member.http,
         location: &'a str = &member.location,
-        role: &'static str = role(member.role),
+        role: &'static str = role_name(member.role),
         /// The planned change of this member, if any.
-        next?: Option<NextBody> = member.next.map(NextBody::of),
+        next?: Option<NextBody> = member.next.map(NextBody::from_planned_role),
         /// The member is drained, and takes no clients.
         drains?: bool = false,
     }
@@ -69,7 +69,7 @@ documents! {
         quota: QuotaBody = QuotaBody::of(zone.quota),
         state?: Option<&'static str> =
             (shared.access(id) != Access::Open).then(|| shared.access(id).name()),
-        rate?: Option<NonZeroU32> = shared.rate(id),
+        rate?: Option<NonZeroU32> = shared.zone_rate_limit(id),
         used: UsedBody = UsedBody::of(used),
     }
 
@@ -89,8 +89,8 @@ documents! {
     /// The members of the cluster, and the open invitations.
     struct MembersBody<'a> of(shared: &'a SharedConfig, now: ClusterTime) {
         epoch: u64 = shared.epoch().get(),
-        members: Vec<MemberBody<'a>> = MemberBody::all(shared),
-        leaving?: Vec<MemberBody<'a>> = shared.leaving().iter().map(MemberBody::of).collect(),
+        members: Vec<MemberBody<'a>> = MemberBody::list_from_config(shared),
+        leaving?: Vec<MemberBody<'a>> = shared.leaving_members().iter().map(MemberBody::of).collect(),
         invitations?: Vec<InviteBody> = shared.invites().iter()
             .filter(|invite| invite.until > now)
             .map(|invite| InviteBody::of(invite, now))
@@ -100,7 +100,7 @@ documents! {
     /// An open invitation.
     struct InviteBody of(invite: &Invite, now: ClusterTime) {
         secret_hash: String = to_hex(&invite.secret_hash),
-        role: &'static str = role(invite.role),
+        role: &'static str = role_name(invite.role),
         approve: bool = invite.approve,
         remaining_ms: u64 = millis(invite.until.since(now)),
     }
@@ -114,10 +114,10 @@ documents! {
     /// A change in the history.
     struct PastBody<'a> of(shared: &'a SharedConfig, past: &'a AppliedChange, now: ClusterTime) {
         change: u64 = past.mark.change.get(),
-        hash: String = hash(past.mark),
+        hash: String = format_config_hash(past.mark),
         age_ms: u64 = millis(now.since(past.stamp)),
         by: &'a str = &past.by,
-        what: ChangeBody<'a> = ChangeBody::of(shared, &past.change),
+        what: ChangeBody<'a> = ChangeBody::from_change(shared, &past.change),
     }
 }
 
@@ -198,9 +198,9 @@ pub(crate) enum ChangeBody<'a> {
 }
 
 impl<'a> MemberBody<'a> {
-    fn all(shared: &'a SharedConfig) -> Vec<Self> {
+    fn list_from_config(shared: &'a SharedConfig) -> Vec<Self> {
         let member = |member: &'a Member| Self {
-            drains: shared.drains(member.node),
+            drains: shared.is_draining(member.node),
             ..Self::of(member)
         };
         shared.members().iter().map(member).collect()
@@ -208,18 +208,17 @@ impl<'a> MemberBody<'a> {
 }
 
 impl NextBody {
-    const fn of(next: PlannedRole) -> Self {
+    const fn from_planned_role(next: PlannedRole) -> Self {
         match next {
-            PlannedRole::Become(wanted) => Self::Become(role(wanted)),
+            PlannedRole::Become(wanted) => Self::Become(role_name(wanted)),
             PlannedRole::Leave => Self::Leave {},
             PlannedRole::MakeRoomFor(node) => Self::MakeRoomFor(node.get()),
-            PlannedRole::Ask(wanted) => Self::Ask(role(wanted)),
+            PlannedRole::Ask(wanted) => Self::Ask(role_name(wanted)),
         }
     }
 }
 
-/// The name of a role.
-pub(crate) const fn role(role: Role) -> &'static str {
+pub(crate) const fn role_name(role: Role) -> &'static str {
     match role {
         Role::Voter => "voter",
         Role::QuorumOnly => "quorum-only",
@@ -228,7 +227,7 @@ pub(crate) const fn role(role: Role) -> &'static str {
 }
 
 impl<'a> ChangeBody<'a> {
-    fn of(shared: &'a SharedConfig, change: &'a Change) -> Self {
+    fn from_change(shared: &'a SharedConfig, change: &'a Change) -> Self {
         match change {
             Change::Member(member) => Self::Member(MemberBody::of(member)),
             Change::Zone { name, quota } => Self::Zone {
@@ -242,7 +241,7 @@ impl<'a> ChangeBody<'a> {
             Change::Add(member) => Self::Add(MemberBody::of(member)),
             Change::Role { node, role: wanted } => Self::Role {
                 id: node.get(),
-                role: role(*wanted),
+                role: role_name(*wanted),
             },
             Change::Remove { node } => Self::Remove { id: node.get() },
             Change::Replace { old, new } => Self::Replace {
@@ -255,7 +254,7 @@ impl<'a> ChangeBody<'a> {
                 approve,
                 ttl_ms,
             } => Self::Invite {
-                role: role(*wanted),
+                role: role_name(*wanted),
                 approve: *approve,
                 ttl_ms: *ttl_ms,
             },
@@ -299,14 +298,17 @@ impl<'a> ChangeBody<'a> {
 
 pub(crate) async fn show(context: Context, fields: Box<Inspect>) -> HandlerResult {
     let is_stale = fields.stale.unwrap_or_default();
-    match context.read(Query::Config.ask(is_stale)).await? {
+    match context.query_node(Query::Config.ask(is_stale)).await? {
         Reply::Config {
             shared, slot, used, ..
         } => {
             let body = ConfigBody::of(&shared, &used);
-            Ok(labelled(marked(shared.mark(), slot, &body), is_stale))
+            Ok(mark_if_stale(
+                versioned_response(shared.version(), slot, &body),
+                is_stale,
+            ))
         }
-        reply => Err(unexpected(reply)),
+        reply => Err(reply_to_problem(reply)),
     }
 }
 
@@ -314,19 +316,25 @@ pub(crate) async fn show_members(context: Context, fields: Box<Inspect>) -> Hand
     let is_stale = fields.stale.unwrap_or_default();
     let (shared, slot, now) = context.read_config(is_stale).await?;
     let body = MembersBody::of(&shared, now);
-    Ok(labelled(marked(shared.mark(), slot, &body), is_stale))
+    Ok(mark_if_stale(
+        versioned_response(shared.version(), slot, &body),
+        is_stale,
+    ))
 }
 
 pub(crate) async fn show_history(context: Context, fields: Box<Inspect>) -> HandlerResult {
     let is_stale = fields.stale.unwrap_or_default();
     let (shared, slot, now) = context.read_config(is_stale).await?;
     let body = HistoryBody::of(&shared, now);
-    Ok(labelled(marked(shared.mark(), slot, &body), is_stale))
+    Ok(mark_if_stale(
+        versioned_response(shared.version(), slot, &body),
+        is_stale,
+    ))
 }
 
 /// A member that has no TLS yet, while others have. Its clients need no API key. In a cluster on one
 /// machine no member has TLS, which is meant so.
-fn open_member(shared: &SharedConfig) -> Option<&Member> {
+fn find_member_without_tls(shared: &SharedConfig) -> Option<&Member> {
     let is_open = |member: &&Member| Address::meant(&member.http).is_ok_and(|at| at.is_loopback());
     let members = || shared.members().iter();
     let open = members().find(is_open);
@@ -337,9 +345,9 @@ fn open_member(shared: &SharedConfig) -> Option<&Member> {
 pub(crate) async fn change_policy(context: Context, fields: Box<PolicyParams>) -> HandlerResult {
     let (members_min, location) = (fields.members_min, fields.leader_location);
     if let Some(enforcement) = fields.rights {
-        is_alone("rights", &[members_min.is_some(), location.is_some()])?;
-        let change = |shared: &SharedConfig| enforce(shared, enforcement);
-        return context.configure(fields.by, change).await;
+        require_only_field("rights", &[members_min.is_some(), location.is_some()])?;
+        let change = |shared: &SharedConfig| enforcement_change(shared, enforcement);
+        return context.change_and_respond(fields.by, change).await;
     }
     let change = |shared: &SharedConfig| {
         let mut policy = shared.policy().clone();
@@ -347,11 +355,12 @@ pub(crate) async fn change_policy(context: Context, fields: Box<PolicyParams>) -
         policy.leader_location = location.unwrap_or(policy.leader_location);
         Ok(Change::Policy(policy))
     };
-    context.configure(fields.by, change).await
+    context.change_and_respond(fields.by, change).await
 }
 
-fn enforce(shared: &SharedConfig, enforcement: Enforcement) -> Result<Change, Problem> {
-    let Some(open) = open_member(shared).filter(|_| enforcement == Enforcement::On) else {
+fn enforcement_change(shared: &SharedConfig, enforcement: Enforcement) -> Result<Change, Problem> {
+    let Some(open) = find_member_without_tls(shared).filter(|_| enforcement == Enforcement::On)
+    else {
         return Ok(Change::Enforce(enforcement));
     };
     let detail = format!(

@@ -5,14 +5,14 @@
 //! tells it if there were more events than it remembers. Listeners at the same position share the
 //! watch and its page.
 
-use super::events::{EventBody, page, scope};
-use crate::context::{Context, unexpected};
+use super::events::{EventBody, list_page, parse_scope};
+use crate::context::{Context, reply_to_problem};
 use crate::request::cursor::PAGE_DEFAULT;
-use crate::request::head::single;
-use crate::request::params::{EventParams, EventStream, read_since};
-use crate::response::document::{NO_STORE, labelled};
+use crate::request::head::single_header_text;
+use crate::request::params::{EventParams, EventStream, parse_since_header};
+use crate::response::document::{NO_STORE, mark_if_stale};
 use crate::response::problem::{HandlerResult, Problem};
-use crate::response::streamed_body::lasting;
+use crate::response::streamed_body::with_streamed_body;
 use crate::state::event_cache::{EventText, ViewerKey};
 use crate::transport::body::{Body, Response};
 use bytes::Bytes;
@@ -31,7 +31,7 @@ use tenure_rt::{clock, select, spawn};
 const LAST_EVENT_ID: &str = "Last-Event-ID";
 /// The longest pause without an event. Then a heartbeat is sent, so that each side notices when the
 /// other is gone.
-const SILENCE_MAX: Duration = Duration::from_secs(15);
+const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(15);
 /// How long a browser waits before it reconnects, in milliseconds. An election takes less time.
 const RETRY: &str = "retry: 2000\n\n";
 /// Tells the listener that it has missed events, and must read the current state of the locks.
@@ -40,21 +40,23 @@ const CUT: &str = "event: cut\ndata: {\"event\":\"cut\"}\n\n";
 /// Answers with events, as one page or as a stream.
 pub(crate) async fn list(context: Context, query: Box<EventParams>) -> HandlerResult {
     match *query {
-        EventParams::Page(fields) => page(context, fields).await,
-        EventParams::Stream(fields) => answer(context, fields).await,
+        EventParams::Page(fields) => list_page(context, fields).await,
+        EventParams::Stream(fields) => start_stream(context, fields).await,
     }
 }
 
-async fn answer(context: Context, fields: Box<EventStream>) -> HandlerResult {
+async fn start_stream(context: Context, fields: Box<EventStream>) -> HandlerResult {
     let sign = match fields.heartbeat.unwrap_or_default() {
         true => HeartbeatStyle::Event,
         false => HeartbeatStyle::Comment,
     };
     // A browser that reconnects uses its first address, with an old `since`.
-    let last = single(context.headers(), LAST_EVENT_ID)?;
-    let last = last.map(|id| read_since(LAST_EVENT_ID, id)).transpose()?;
+    let last = single_header_text(context.headers(), LAST_EVENT_ID)?;
+    let last = last
+        .map(|id| parse_since_header(LAST_EVENT_ID, id))
+        .transpose()?;
     let mut query = EventQuery {
-        of: scope(
+        of: parse_scope(
             fields.lock,
             fields.prefix.as_deref(),
             fields.selector.as_ref(),
@@ -67,20 +69,20 @@ async fn answer(context: Context, fields: Box<EventStream>) -> HandlerResult {
     // has begun.
     let build = |_| first_page(&context, &query, sign);
     let limit = &context.state().answer_limit;
-    let first = limit.admit(context.zone(), build).await?;
+    let first = limit.build_within_limit(context.zone(), build).await?;
     query.after = Some(first.upto);
     let (pages, more) = mpsc::channel(1);
-    drop(spawn(go_on(context, query, sign, pages)));
+    drop(spawn(stream_events(context, query, sign, pages)));
     let mut answer = Response::new(Body::from(first.text));
     let headers = answer.headers_mut();
     headers.insert(CONTENT_TYPE, HeaderValue::from_static("text/event-stream"));
     headers.insert(CACHE_CONTROL, NO_STORE);
-    Ok(labelled(lasting(answer, more), true))
+    Ok(mark_if_stale(with_streamed_body(answer, more), true))
 }
 
 /// Sends events until the listener disconnects, or this server can no longer serve it. Then the
 /// listener reconnects to any server.
-async fn go_on(
+async fn stream_events(
     context: Context,
     mut query: EventQuery,
     sign: HeartbeatStyle,
@@ -92,14 +94,14 @@ async fn go_on(
         let build = |_| next_page(&context, &client, &query);
         let page = select! { biased;
             () = pages.closed() => return,
-            _ = certificate.ends() => return,
-            page = context.state().answer_limit.admit(context.zone(), build) => page,
+            _ = certificate.wait_until_invalid() => return,
+            page = context.state().answer_limit.build_within_limit(context.zone(), build) => page,
         };
         let Ok(page) = page else {
             return;
         };
         query.after = Some(page.upto);
-        place.send(sign.or_events_of(page));
+        place.send(sign.events_or_heartbeat(page));
     }
 }
 
@@ -109,8 +111,8 @@ async fn first_page(
     query: &EventQuery,
     sign: HeartbeatStyle,
 ) -> Result<EventText, Problem> {
-    let page = ask(context, query, Duration::ZERO).await?;
-    let text = [RETRY.as_bytes(), &sign.or_events_of(page.clone())].concat();
+    let page = poll_events(context, query, Duration::ZERO).await?;
+    let text = [RETRY.as_bytes(), &sign.events_or_heartbeat(page.clone())].concat();
     let text = text.into();
     Ok(EventText { text, ..page })
 }
@@ -124,11 +126,15 @@ async fn next_page(
     let since = clock::now();
     // The listener whose request this one shares may have disconnected meanwhile.
     let asked = async {
-        let wait = SILENCE_MAX.saturating_sub(clock::now().since(since));
-        ask(context, query, wait).await.ok()
+        let wait = HEARTBEAT_INTERVAL.saturating_sub(clock::now().since(since));
+        poll_events(context, query, wait).await.ok()
     };
-    let page = context.state().pages.next(client, query, asked).await;
-    page.ok_or_else(|| Problem::failed(&Failure::Busy))
+    let page = context
+        .state()
+        .pages
+        .get_or_fetch(client, query, asked)
+        .await;
+    page.ok_or_else(|| Problem::from_failure(&Failure::Busy))
 }
 
 /// How to tell a listener that nothing happened. Each heartbeat has an ID, which advances the
@@ -142,11 +148,11 @@ enum HeartbeatStyle {
 }
 
 impl HeartbeatStyle {
-    fn or_events_of(self, page: EventText) -> Bytes {
+    fn events_or_heartbeat(self, page: EventText) -> Bytes {
         let upto = page.upto;
         match self {
             _ if !page.text.is_empty() => page.text,
-            Self::Comment => comment(upto).into(),
+            Self::Comment => heartbeat_comment(upto).into(),
             Self::Event => {
                 format!("id: {upto}\nevent: heartbeat\ndata: {{\"event\":\"heartbeat\"}}\n\n")
                     .into()
@@ -155,32 +161,36 @@ impl HeartbeatStyle {
     }
 }
 
-fn comment(upto: EventId) -> String {
+fn heartbeat_comment(upto: EventId) -> String {
     format!(":\nid: {upto}\n\n")
 }
 
 /// The events since the last page. The text is empty if there were none during `wait`.
-async fn ask(context: &Context, query: &EventQuery, wait: Duration) -> Result<EventText, Problem> {
+async fn poll_events(
+    context: &Context,
+    query: &EventQuery,
+    wait: Duration,
+) -> Result<EventText, Problem> {
     let (what, wait_ms) = (Watched::Locks(query.clone()), millis(wait));
     match context
-        .read(ClientRequest::Watch(Watch { what, wait_ms }))
+        .query_node(ClientRequest::Watch(Watch { what, wait_ms }))
         .await?
     {
         Reply::Events { page, stamp, .. } => Ok(EventText {
-            text: text_of(&page, stamp).into(),
+            text: format_events(&page, stamp).into(),
             upto: page.upto,
             told: clock::now(),
         }),
-        reply => Err(unexpected(reply)),
+        reply => Err(reply_to_problem(reply)),
     }
 }
 
-fn text_of(page: &EventPage, now: ClusterTime) -> String {
+fn format_events(page: &EventPage, now: ClusterTime) -> String {
     let mut text = String::new();
     if page.is_cut {
         text.push_str(CUT);
         if page.transitions.is_empty() {
-            text.push_str(&comment(page.upto));
+            text.push_str(&heartbeat_comment(page.upto));
         }
     }
     for event in &page.transitions {

@@ -1,10 +1,12 @@
 //! Past and future events of locks.
 
-use crate::context::{Context, unexpected};
+use crate::context::{Context, reply_to_problem};
 use crate::request::cursor::PAGE_DEFAULT;
-use crate::request::params::{Events, selection};
-use crate::response::document::{ModeBody, documents, fence_of, labelled, lossy, ok, ticket_of};
-use crate::response::memory_limit::no_room;
+use crate::request::params::{Events, effective_selector};
+use crate::response::document::{
+    ModeBody, claim_fence, claim_ticket, documents, mark_if_stale, ok_at_slot, utf8_lossy,
+};
+use crate::response::memory_limit::memory_full_error;
 use crate::response::problem::{HandlerResult, Problem};
 use bytes::Bytes;
 use std::borrow::Cow;
@@ -33,10 +35,10 @@ documents! {
         event: &'static str = event.what.name(),
         lock: String = event.key.to_string(),
         #[serde(flatten)]
-        mode: ModeBody = ModeBody::of(event.mode),
-        holder: Cow<'a, str> = lossy(&event.holder),
-        fence?: Option<u64> = fence_of(event.claim),
-        ticket?: Option<String> = ticket_of(event.claim),
+        mode: ModeBody = ModeBody::from_mode(event.mode),
+        holder: Cow<'a, str> = utf8_lossy(&event.holder),
+        fence?: Option<u64> = claim_fence(event.claim),
+        ticket?: Option<String> = claim_ticket(event.claim),
         lock_delay_ms?: Option<u64> = (event.delay_ms > 0).then_some(event.delay_ms),
         by?: Option<&'a str> = event.cause.as_ref().map(|it| &*it.by).filter(|by| !by.is_empty()),
         reason?: Option<&'a str> = event.cause.as_ref().map(|cause| &*cause.reason),
@@ -47,9 +49,9 @@ documents! {
 }
 
 /// Answers with a page of events, at once or when something happens.
-pub(super) async fn page(context: Context, fields: Box<Events>) -> HandlerResult {
+pub(super) async fn list_page(context: Context, fields: Box<Events>) -> HandlerResult {
     let query = EventQuery {
-        of: scope(
+        of: parse_scope(
             fields.lock,
             fields.prefix.as_deref(),
             fields.selector.as_ref(),
@@ -58,10 +60,10 @@ pub(super) async fn page(context: Context, fields: Box<Events>) -> HandlerResult
         after: fields.since,
         limit: fields.limit.unwrap_or(PAGE_DEFAULT),
     };
-    let ask = match fields.wait.map_or(0, ParsedDuration::ms) {
+    let ask = match fields.wait.map_or(0, ParsedDuration::as_ms) {
         0 => Query::Events(query).ask(fields.stale.unwrap_or_default()),
         // A second wait would begin after the events that have ended the first.
-        _ if query.after.is_none() && context.is_repeated() => return Err(no_room()),
+        _ if query.after.is_none() && context.is_repeated() => return Err(memory_full_error()),
         wait_ms => ClientRequest::Watch(Watch {
             what: Watched::Locks(query),
             wait_ms,
@@ -69,16 +71,17 @@ pub(super) async fn page(context: Context, fields: Box<Events>) -> HandlerResult
     };
     // Only this server answers a request that waits.
     let is_stale = matches!(ask, ClientRequest::Stale(_) | ClientRequest::Watch(_));
-    match context.read(ask).await? {
-        Reply::Events { page, slot, stamp } => {
-            Ok(labelled(ok(slot, &EventsBody::of(&page, stamp)), is_stale))
-        }
-        reply => Err(unexpected(reply)),
+    match context.query_node(ask).await? {
+        Reply::Events { page, slot, stamp } => Ok(mark_if_stale(
+            ok_at_slot(slot, &EventsBody::of(&page, stamp)),
+            is_stale,
+        )),
+        reply => Err(reply_to_problem(reply)),
     }
 }
 
 /// The locks whose events are wanted.
-pub(super) fn scope(
+pub(super) fn parse_scope(
     lock: Option<Key>,
     prefix: Option<&str>,
     selector: Option<&Selector>,
@@ -92,7 +95,7 @@ pub(super) fn scope(
         Some(key) => Ok(Scope::Lock(key)),
         None => Ok(Scope::Locks {
             prefix: prefix.map_or_else(Bytes::new, path_prefix),
-            selector: selection(selector, reserved),
+            selector: effective_selector(selector, reserved),
         }),
     }
 }

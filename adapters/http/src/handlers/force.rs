@@ -1,8 +1,8 @@
 //! Requests with which operators take a lock from its holder, or end another client's session.
 
-use crate::context::{Context, respond, unexpected};
+use crate::context::{Context, reply_to_problem, respond};
 use crate::request::params::requests;
-use crate::response::document::{documents, lossy, texts};
+use crate::response::document::{documents, to_strings, utf8_lossy};
 use crate::response::problem::{HandlerResult, Problem, refuse_if};
 use std::borrow::Cow;
 use tenure_core::base::ids::{Fence, SessionId};
@@ -33,18 +33,18 @@ documents! {
         fence: u64 = fence.get(),
         /// The grant has ended. If this is false, it will end later.
         hard: bool,
-        holder: Cow<'a, str> = lossy(holder),
+        holder: Cow<'a, str> = utf8_lossy(holder),
         /// For how long the holder may still believe that it has the lock. null if forever.
         remaining_ms: Option<u64>,
         /// The other locks of the same claim, which end with this one.
-        others?: Vec<String> = texts(others),
+        others?: Vec<String> = to_strings(others),
     }
 
     /// A session that an operator ended.
     struct KilledBody<'a> of(session: SessionId, identifier: &'a [u8], remaining_ms: u64) {
         session: String = session.to_hex(),
         hard: bool = true,
-        identifier: Cow<'a, str> = lossy(identifier),
+        identifier: Cow<'a, str> = utf8_lossy(identifier),
         /// For how long the client may still believe that it has its locks.
         remaining_ms: u64,
     }
@@ -52,20 +52,20 @@ documents! {
 
 /// Asks a holder for its lock, and gives it time to finish.
 pub(crate) async fn revoke(context: Context, fields: Box<RevokeParams>) -> HandlerResult {
-    let after_ms = fields.after.map_or(0, ParsedDuration::ms);
+    let after_ms = fields.after.map_or(0, ParsedDuration::as_ms);
     let cause = (fields.by, fields.reason);
-    take(context, fields.fence, Some(after_ms), cause).await
+    force_end_grant(context, fields.fence, Some(after_ms), cause).await
 }
 
 /// Takes a lock from its holder at once.
 pub(crate) async fn force_unlock(context: Context, fields: Box<ForceParams>) -> HandlerResult {
-    is_hard(fields.hard)?;
+    require_hard_flag(fields.hard)?;
     let cause = (fields.by, fields.reason);
-    take(context, fields.fence, None, cause).await
+    force_end_grant(context, fields.fence, None, cause).await
 }
 
 /// Ends another client's grant, if it is still the one that the operator looked at.
-async fn take(
+async fn force_end_grant(
     context: Context,
     fence: Option<Fence>,
     after_ms: Option<u64>,
@@ -76,27 +76,33 @@ async fn take(
     refuse_if(differs, "If-Match", "it differs from `fence`")?;
     let missing = || Problem::missing("fence", "the fence of the grant to end, as `GET` shows it");
     let fence = fence.or(expected).ok_or_else(missing)?;
-    let key = context.key();
-    let others = others_of(&context, &key, fence).await?;
+    let key = context.lock_key();
+    let others = fetch_other_locks(&context, &key, fence).await?;
     let ask = ClientRequest::Force(command::Force {
         key: key.clone(),
         fence,
         after_ms,
-        cause: cause_of(&context, cause)?,
+        cause: operator_cause(&context, cause)?,
     });
-    let decided = context.decide(context.keyed()?, ask).await?;
+    let decided = context
+        .submit_change(context.idempotency_identity()?, ask)
+        .await?;
     respond!(decided, Answer::Forced { fence, holder, remaining_ms, hard } =>
         ForcedBody::of(&key, fence, hard, &holder, remaining_ms, &others))
 }
 
 /// The other locks of the same claim, which end with this one.
-async fn others_of(context: &Context, key: &Key, fence: Fence) -> Result<Vec<Key>, Problem> {
+async fn fetch_other_locks(
+    context: &Context,
+    key: &Key,
+    fence: Fence,
+) -> Result<Vec<Key>, Problem> {
     let key = key.clone();
     let reply = context
-        .read(ClientRequest::Read(Query::Inspect { key }))
+        .query_node(ClientRequest::Read(Query::Inspect { key }))
         .await?;
     let Reply::Lock { view, .. } = reply else {
-        return Err(unexpected(reply));
+        return Err(reply_to_problem(reply));
     };
     let mut holders = view.holders.into_iter();
     let held = holders.find(|holder| holder.fence == fence);
@@ -104,20 +110,22 @@ async fn others_of(context: &Context, key: &Key, fence: Fence) -> Result<Vec<Key
 }
 
 /// Ends another client's session at once.
-pub(crate) async fn kill(context: Context, fields: Box<KillParams>) -> HandlerResult {
-    is_hard(fields.hard)?;
+pub(crate) async fn kill_session(context: Context, fields: Box<KillParams>) -> HandlerResult {
+    require_hard_flag(fields.hard)?;
     let ask = ClientRequest::Kill(command::Kill {
-        session: context.session()?,
-        cause: cause_of(&context, (fields.by, fields.reason))?,
+        session: context.session_in_path()?,
+        cause: operator_cause(&context, (fields.by, fields.reason))?,
     });
-    let decided = context.decide(context.keyed()?, ask).await?;
+    let decided = context
+        .submit_change(context.idempotency_identity()?, ask)
+        .await?;
     respond!(decided, Answer::Killed { session, identifier, remaining_ms } =>
         KilledBody::of(session, &identifier, remaining_ms))
 }
 
 /// Requires `hard=true`, by which the operator confirms that the holder may still believe it has
 /// the lock.
-fn is_hard(hard: Option<bool>) -> Result<(), Problem> {
+fn require_hard_flag(hard: Option<bool>) -> Result<(), Problem> {
     let detail = "confirm with hard=true: the holder may still rely on the lock";
     match hard {
         Some(true) => Ok(()),
@@ -126,13 +134,13 @@ fn is_hard(hard: Option<bool>) -> Result<(), Problem> {
 }
 
 /// The operator and the reason. The default for the operator is the address of the client.
-fn cause_of(
+fn operator_cause(
     context: &Context,
     (by, reason): (Option<String>, Option<String>),
 ) -> Result<Cause, Problem> {
     let reason = reason.filter(|reason| !reason.is_empty());
     let detail = "a reason is required, for the logs and the history";
     let reason = reason.ok_or_else(|| Problem::missing("reason", detail))?;
-    let by = by.unwrap_or_else(|| context.holder());
+    let by = by.unwrap_or_else(|| context.default_holder());
     Ok(Cause { by, reason })
 }

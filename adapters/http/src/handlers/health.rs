@@ -1,8 +1,8 @@
 //! The health of this server, for supervisors and load balancers, and its public data.
 
-use crate::context::{Context, unexpected};
+use crate::context::{Context, reply_to_problem};
 use crate::request::params::IgnoredParams;
-use crate::response::document::{documents, of_kind, ok, plain};
+use crate::response::document::{documents, ok_at_slot, ok_without_slot, typed_response};
 use crate::response::problem::{HandlerResult, Problem};
 use crate::response::receipt::KeySet;
 use crate::transport::body::Response;
@@ -21,7 +21,7 @@ use tenure_rt::clock;
 pub(crate) mod readiness;
 
 /// How long a readiness check may take.
-const READY_PATIENCE: Duration = Duration::from_secs(1);
+const READY_TIMEOUT: Duration = Duration::from_secs(1);
 
 documents! {
     struct HealthBody {
@@ -30,26 +30,26 @@ documents! {
 }
 
 /// The process is alive.
-pub(crate) fn healthy() -> Response {
-    plain(&HealthBody { status: "ok" })
+pub(crate) fn healthy_response() -> Response {
+    ok_without_slot(&HealthBody { status: "ok" })
 }
 
 /// This server is ready for requests.
-pub(crate) fn ready(slot: Slot) -> Response {
-    ok(slot, &HealthBody { status: "ready" })
+pub(crate) fn ready_response(slot: Slot) -> Response {
+    ok_at_slot(slot, &HealthBody { status: "ready" })
 }
 
 /// `GET /healthz`: whether the process and its node run. If they do, a restart would not help.
 pub(crate) async fn healthz(context: Context, _: Box<IgnoredParams>) -> HandlerResult {
     let state = context.state();
     if state.gateway.is_closed() {
-        return Err(Problem::failed(&Failure::NoQuorum));
+        return Err(Problem::from_failure(&Failure::NoQuorum));
     }
-    if state.pulse.is_lost(&state.gateway) {
+    if state.pulse.is_node_unresponsive(&state.gateway) {
         let detail = "this server hangs: its main thread has not answered for 10 s";
         return Err(Problem::new(codes::NOT_READY, detail));
     }
-    Ok(healthy())
+    Ok(healthy_response())
 }
 
 /// `GET /readyz`: whether this server is ready. There must be a leader, this server must have
@@ -57,63 +57,65 @@ pub(crate) async fn healthz(context: Context, _: Box<IgnoredParams>) -> HandlerR
 /// and it must take clients. A nearly full disk does not count, nor do too few members. The server
 /// then refuses new locks itself, but its clients must still renew theirs here.
 pub(crate) async fn readyz(context: Context, _: Box<IgnoredParams>) -> HandlerResult {
-    readiness(&context).await.map(ready)
+    check_readiness(&context).await.map(ready_response)
 }
 
 /// The check of [`readyz`]: the slot that this server has applied, or why it is not ready.
-pub(crate) async fn readiness(context: &Context) -> Result<Slot, Problem> {
-    let context = context.itself();
-    let slot = clock::timeout(READY_PATIENCE, serves(&context)).await;
-    slot.unwrap_or_else(|| Err(Problem::failed(&Failure::NoQuorum)))
+pub(crate) async fn check_readiness(context: &Context) -> Result<Slot, Problem> {
+    let context = context.for_internal_query();
+    let slot = clock::timeout(READY_TIMEOUT, check_serving(&context)).await;
+    slot.unwrap_or_else(|| Err(Problem::from_failure(&Failure::NoQuorum)))
 }
 
-async fn serves(context: &Context) -> Result<Slot, Problem> {
+async fn check_serving(context: &Context) -> Result<Slot, Problem> {
     let ask = if context.config().takes_clients() {
-        ClientRequest::Read(Query::Inspect { key: no_lock() })
+        ClientRequest::Read(Query::Inspect {
+            key: probe_lock_key(),
+        })
     } else {
         ClientRequest::Read(Query::Config)
     };
-    match context.read(ask).await? {
+    match context.query_node(ask).await? {
         Reply::Config { slot, .. } | Reply::Lock { slot, .. } => Ok(slot),
-        reply => Err(unexpected(reply)),
+        reply => Err(reply_to_problem(reply)),
     }
 }
 
 impl Context {
     /// Why this server grants no new locks, if that is so. It forecasts the result of a claim to
     /// find out.
-    pub(crate) async fn refuses_locks(&self) -> Option<Problem> {
-        let parts = LockSet::one(no_lock(), Mode::Exclusive);
+    pub(crate) async fn probe_lock_refusal(&self) -> Option<Problem> {
+        let parts = LockSet::one(probe_lock_key(), Mode::Exclusive);
         let claim = ClientRequest::Acquire(Acquire::of(parts, Lifetime::Static));
-        let refused = self.read(ClientRequest::Explain {
+        let refused = self.query_node(ClientRequest::Explain {
             ask: Box::new(claim),
             is_stale: true,
         });
         let problem = refused.await.err()?;
-        let is_told = problem.is(codes::NOT_READY) || problem.is(codes::DISK_FULL);
+        let is_told = problem.has_code(codes::NOT_READY) || problem.has_code(codes::DISK_FULL);
         is_told.then_some(problem)
     }
 }
 
 /// A lock for the dry run, which is never taken.
-fn no_lock() -> Key {
+fn probe_lock_key() -> Key {
     Key::from_path("readyz").expect("a short path is a key")
 }
 
 /// Metrics for Prometheus.
 pub(crate) async fn metrics(context: Context, _: Box<IgnoredParams>) -> HandlerResult {
-    context.sees_everything().await?;
+    context.require_global_view().await?;
     let text = TextEncoder::new().encode_to_string(&context.state().metrics.registry.gather());
     let text = text.map_err(|error| {
         tracing::error!(%error, "the metrics can't be encoded");
-        Problem::failed(&Failure::Unknown)
+        Problem::from_failure(&Failure::Unknown)
     })?;
     let kind = HeaderValue::from_static(TEXT_FORMAT);
-    Ok(of_kind(StatusCode::OK, kind, None, text.into()))
+    Ok(typed_response(StatusCode::OK, kind, None, text.into()))
 }
 
 /// The keys with which receipts are signed.
-pub(crate) async fn keys(context: Context, _: Box<IgnoredParams>) -> HandlerResult {
-    let keyring = context.state().keyring.now();
-    Ok(plain(&KeySet::of(&keyring.notaries)))
+pub(crate) async fn show_receipt_keys(context: Context, _: Box<IgnoredParams>) -> HandlerResult {
+    let keyring = context.state().keyring.current();
+    Ok(ok_without_slot(&KeySet::of(&keyring.notaries)))
 }

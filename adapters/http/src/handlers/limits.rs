@@ -1,13 +1,13 @@
 //! Limits and their overrides: set, show, list and remove them, and explain a claim for them.
 
-use crate::context::{Context, refused, respond, unexpected};
+use crate::context::{Context, answer_to_problem, reply_to_problem, respond};
 use crate::request::fields::RawField;
 use crate::request::params::{
     FieldLabel, FieldSpec, Inspect, RequestFields, SetFieldResult, requests,
 };
 use crate::request::willow_json;
-use crate::response::document::{JSON, document, documents, labelled, ok};
-use crate::response::explain::dry_run;
+use crate::response::document::{JSON, documents, json_response, mark_if_stale, ok_at_slot};
+use crate::response::explain::dry_run_response;
 use crate::response::limit_bodies::LimitBody;
 use crate::response::problem::{HandlerResult, Problem, refuse_if};
 use http::StatusCode;
@@ -42,15 +42,20 @@ impl RequestFields for LimitOrRule {
     fn set(&mut self, name: &str, label: FieldLabel, value: RawField<'_>) -> SetFieldResult {
         match name {
             "GroupBy" => self.fields.set("group", Some("GroupBy"), value),
-            "Limit" => self
-                .fields
-                .set("max", Some("Limit"), willow_json::max(value)),
-            "Name" => Some(value.text("Name").map(|it| self.name = Some(it.into()))),
+            "Limit" => {
+                self.fields
+                    .set("max", Some("Limit"), willow_json::convert_rule_limit(value))
+            }
+            "Name" => Some(
+                value
+                    .require_text("Name")
+                    .map(|it| self.name = Some(it.into())),
+            ),
             // Willow's own description has the second spelling.
             "Selection" | "Seletion" => {
                 let detail = "it must be {}: a pair with a value in the group selects claims";
                 Some(refuse_if(
-                    !willow_json::selects_all(&value),
+                    !willow_json::is_select_all(&value),
                     "Selection",
                     detail,
                 ))
@@ -99,29 +104,29 @@ pub(crate) async fn list(context: Context, fields: Box<LimitsParams>) -> Handler
     let query = LimitQuery {
         name: None,
         pairs: fields.pairs,
-        paging: cursors.paging((fields.row_selector, fields.row_sort), page)?,
+        paging: cursors.parse_paging((fields.row_selector, fields.row_sort), page)?,
     };
-    let (page, slot) = read(&context, query, is_stale).await?;
+    let (page, slot) = query_limits(&context, query, is_stale).await?;
     let body = LimitsBody {
         limits: match is_of_claim {
-            true => LimitBody::of_claim(&page.rows),
+            true => LimitBody::for_claim(&page.rows),
             false => page.rows.iter().map(LimitBody::of).collect(),
         },
-        cursor: cursors.after(&page, LimitView::cursor),
+        cursor: cursors.next_row_cursor(&page, LimitView::cursor),
     };
-    Ok(labelled(ok(slot, &body), is_stale))
+    Ok(mark_if_stale(ok_at_slot(slot, &body), is_stale))
 }
 
 pub(crate) async fn show(context: Context, fields: Box<Inspect>) -> HandlerResult {
     let is_stale = fields.stale.unwrap_or_default();
-    let (page, slot) = named(&context, is_stale).await?;
-    let shown = shown(StatusCode::OK, &page, slot, Vec::new())?;
-    Ok(labelled(shown, is_stale))
+    let (page, slot) = read_named_limit(&context, is_stale).await?;
+    let shown = limit_response(StatusCode::OK, &page, slot, Vec::new())?;
+    Ok(mark_if_stale(shown, is_stale))
 }
 
 /// Adds a limit or an override, or changes its maximum.
 pub(crate) async fn put(context: Context, given: Box<LimitOrRule>) -> HandlerResult {
-    let name = name_in(&context)?;
+    let name = limit_name_in_path(&context)?;
     let is_other = |named: &String| name.rsplit('/').next() != Some(named);
     let is_other = given.name.as_ref().is_some_and(is_other);
     refuse_if(is_other, "Name", "it differs from the name in the address")?;
@@ -132,19 +137,22 @@ pub(crate) async fn put(context: Context, given: Box<LimitOrRule>) -> HandlerRes
     let max = given.fields.max;
     let max = max.ok_or_else(|| Problem::missing("max", detail))?;
     let set = ClientRequest::SetLimit { name, group, max };
-    let status = match context.decide(context.keyed()?, set).await? {
+    let status = match context
+        .submit_change(context.idempotency_identity()?, set)
+        .await?
+    {
         (Answer::LimitSet { is_new: true }, _) => StatusCode::CREATED,
         (Answer::LimitSet { is_new: false }, _) => StatusCode::OK,
-        (answer, slot) => return Err(refused(answer, slot)),
+        (answer, slot) => return Err(answer_to_problem(answer, slot)),
     };
     // The errors of a query say that nothing was changed.
-    let unknown = |_| Problem::failed(&Failure::Unknown);
-    let (page, slot) = named(&context, false).await.map_err(unknown)?;
+    let unknown = |_| Problem::from_failure(&Failure::Unknown);
+    let (page, slot) = read_named_limit(&context, false).await.map_err(unknown)?;
     let warnings = match page.rows.first() {
         Some(row) => override_warning(&context, row).await,
         None => None,
     };
-    shown(status, &page, slot, warnings.into_iter().collect()).map_err(unknown)
+    limit_response(status, &page, slot, warnings.into_iter().collect()).map_err(unknown)
 }
 
 /// The warning for an override that may have a mistyped name in its group.
@@ -159,53 +167,55 @@ async fn override_warning(context: &Context, row: &LimitView) -> Option<String> 
         },
     };
     // This server has just read the override, so it has the limit too.
-    let (page, _) = read(context, query, true).await.ok()?;
+    let (page, _) = query_limits(context, query, true).await.ok()?;
     row.group.doubt_as_override_of(&page.rows.first()?.group)
 }
 
 /// Removes an override, or a limit with its overrides.
 pub(crate) async fn remove(context: Context, _: Box<()>) -> HandlerResult {
-    let name = name_in(&context)?;
+    let name = limit_name_in_path(&context)?;
     let remove = ClientRequest::RemoveLimit { name: name.clone() };
-    let decided = context.decide(context.keyed()?, remove).await?;
+    let decided = context
+        .submit_change(context.idempotency_identity()?, remove)
+        .await?;
     respond!(decided, Answer::LimitRemoved { overrides } => RemovedLimitBody::of(name, overrides))
 }
 
 /// The dry run of a claim, with the limits that apply to its pairs.
-pub(crate) async fn explain(
+pub(crate) async fn explain_claim(
     context: &Context,
     (client, acquire): (RetryIdentity, Acquire),
     pairs: Key,
 ) -> HandlerResult {
     let (result, slot) = match context
-        .read_as(client, ClientRequest::Acquire(acquire))
+        .query_node_as(client, ClientRequest::Acquire(acquire))
         .await?
     {
         Reply::DryRun { outcome, slot, .. } => (outcome, slot),
-        reply => return Err(unexpected(reply)),
+        reply => return Err(reply_to_problem(reply)),
     };
     let query = LimitQuery {
         pairs: Some(pairs),
         ..LimitQuery::default()
     };
-    match context.read(Query::Limits(query).ask(false)).await? {
+    match context.query_node(Query::Limits(query).ask(false)).await? {
         // If too many limits apply, the dry run says so.
         Reply::Limits { page, .. } => {
             let limits = page.map(|page| page.rows).unwrap_or_default();
-            Ok(dry_run(result, &limits, slot))
+            Ok(dry_run_response(result, &limits, slot))
         }
-        reply => Err(unexpected(reply)),
+        reply => Err(reply_to_problem(reply)),
     }
 }
 
 /// The warning for a claim to whose pairs no limit applies. This server answers alone, so the claim
 /// needs no further round trip.
-pub(crate) async fn warnings(context: &Context, pairs: Key) -> Vec<String> {
+pub(crate) async fn no_limit_warnings(context: &Context, pairs: Key) -> Vec<String> {
     let query = LimitQuery {
         pairs: Some(pairs.clone()),
         ..LimitQuery::default()
     };
-    match read(&context.itself(), query, true).await {
+    match query_limits(&context.for_internal_query(), query, true).await {
         Ok((page, _)) if page.rows.is_empty() => vec![format!(
             "no limit applies to {pairs}: compare the pairs with GET /v1/limits"
         )],
@@ -214,47 +224,54 @@ pub(crate) async fn warnings(context: &Context, pairs: Key) -> Vec<String> {
 }
 
 /// Reads the override in the address, or the limit and its overrides.
-async fn named(context: &Context, is_stale: bool) -> Result<(RowPage<LimitView>, Slot), Problem> {
+async fn read_named_limit(
+    context: &Context,
+    is_stale: bool,
+) -> Result<(RowPage<LimitView>, Slot), Problem> {
     let query = LimitQuery {
-        name: Some(name_in(context)?),
+        name: Some(limit_name_in_path(context)?),
         pairs: None,
         paging: Paging {
             limit: 1 + OVERRIDES_SHOWN_MAX,
             ..Paging::default()
         },
     };
-    read(context, query, is_stale).await
+    query_limits(context, query, is_stale).await
 }
 
 /// The answer with the first row of a page, and its overrides.
-fn shown(
+fn limit_response(
     status: StatusCode,
     page: &RowPage<LimitView>,
     slot: Slot,
     warnings: Vec<String>,
 ) -> HandlerResult {
-    let none = || Problem::refused(Refusal::NoSuchLimit, None, slot);
+    let none = || Problem::from_refusal(Refusal::NoSuchLimit, None, slot);
     let (limit, overrides) = page.rows.split_first().ok_or_else(none)?;
     let body = OneLimitBody::of(limit, overrides, warnings);
-    Ok(document(status, JSON, Some(slot), &body))
+    Ok(json_response(status, JSON, Some(slot), &body))
 }
 
-async fn read(
+async fn query_limits(
     context: &Context,
     query: LimitQuery,
     is_stale: bool,
 ) -> Result<(RowPage<LimitView>, Slot), Problem> {
-    match context.read(Query::Limits(query).ask(is_stale)).await? {
-        Reply::Limits { page, slot, .. } => {
-            Ok((page.map_err(|why| Problem::refused(why, None, slot))?, slot))
-        }
-        reply => Err(unexpected(reply)),
+    match context
+        .query_node(Query::Limits(query).ask(is_stale))
+        .await?
+    {
+        Reply::Limits { page, slot, .. } => Ok((
+            page.map_err(|why| Problem::from_refusal(why, None, slot))?,
+            slot,
+        )),
+        reply => Err(reply_to_problem(reply)),
     }
 }
 
 /// The name of the limit in the address, or of the override as `LIMIT/OVERRIDE`.
-fn name_in(context: &Context) -> Result<String, Problem> {
-    let (limit, of_override) = context.names()?;
+fn limit_name_in_path(context: &Context) -> Result<String, Problem> {
+    let (limit, of_override) = context.path_names()?;
     check_name(&limit).map_err(|why| Problem::bad_value("name", why))?;
     let Some(name) = of_override else {
         return Ok(limit);

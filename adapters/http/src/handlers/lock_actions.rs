@@ -1,10 +1,10 @@
 //! What else can be done with a lock: verify its grant, transfer it, write on it, pass its gate, and
 //! change its permits.
 
-use crate::context::{Context, respond, unexpected};
+use crate::context::{Context, reply_to_problem, respond};
 use crate::handlers::lock_bodies::WrittenBody;
 use crate::request::params::requests;
-use crate::response::document::{ModeBody, documents, lossy, nonzero, ok};
+use crate::response::document::{ModeBody, documents, nonzero_fence, ok_at_slot, utf8_lossy};
 use crate::response::problem::{HandlerResult, Problem, refuse_if};
 use crate::response::receipt::ReceiptSigner;
 use http::header::IF_MATCH;
@@ -37,7 +37,7 @@ documents! {
     struct PassedBody of(key: &Key, gate: Fence) {
         lock: String = key.to_string(),
         /// The highest fence that was passed.
-        gate: Option<u64> = nonzero(gate),
+        gate: Option<u64> = nonzero_fence(gate),
     }
 
     /// A lock that its holder transferred to a waiting claim.
@@ -62,9 +62,9 @@ documents! {
     }
 
     struct ByBody<'a> of(held: &'a HolderView) {
-        holder: Cow<'a, str> = lossy(&held.holder),
+        holder: Cow<'a, str> = utf8_lossy(&held.holder),
         #[serde(flatten)]
-        mode: ModeBody = ModeBody::of(held.mode),
+        mode: ModeBody = ModeBody::from_mode(held.mode),
         remaining_ms: Option<u64> = held.remaining_ms,
     }
 }
@@ -72,10 +72,12 @@ documents! {
 pub(crate) async fn resize(context: Context, fields: Box<ResizeParams>) -> HandlerResult {
     let capacity = fields.capacity;
     let capacity = capacity.ok_or_else(|| Problem::missing("capacity", "how many?"))?;
-    let key = context.key();
+    let key = context.lock_key();
     let ask = ClientRequest::Resize { key, capacity };
-    let decided = context.decide(context.keyed()?, ask).await?;
-    respond!(decided, Answer::Resized { capacity } => ResizedBody::of(&context.key(), capacity))
+    let decided = context
+        .submit_change(context.idempotency_identity()?, ask)
+        .await?;
+    respond!(decided, Answer::Resized { capacity } => ResizedBody::of(&context.lock_key(), capacity))
 }
 
 /// Checks whether a grant holds, for a program that is about to rely on it.
@@ -100,41 +102,41 @@ pub(crate) async fn verify(context: Context, fields: Box<VerifyParams>) -> Handl
         let detail = "only the holder gets a receipt: send the token";
         return Err(Problem::missing("token", detail));
     }
-    context.caller((fields.session, None, None)).await?;
+    context.retry_identity((fields.session, None, None)).await?;
     let bound = token.and_then(|token| token.key);
     let ask = ClientRequest::Read(Query::Verify(input::Verify {
-        key: context.key(),
+        key: context.lock_key(),
         fence,
         bound,
         token: token.map(|token| token.token),
         session: fields.session.map(|shown| shown.session),
     }));
-    match context.read(ask).await? {
+    match context.query_node(ask).await? {
         Reply::Verdict { verdict, slot, .. } => {
             let held = verdict.held.as_ref().filter(|_| signs);
-            let (config, keyring) = (context.config(), context.state().keyring.now());
+            let (config, keyring) = (context.config(), context.state().keyring.current());
             let sign = |(held, signer): (_, &ReceiptSigner)| {
                 let zone = (config.shared(), context.zone());
-                signer.receipt(zone, (&verdict, held), bound.as_ref())
+                signer.issue_receipt(zone, (&verdict, held), bound.as_ref())
             };
             let receipt = held.zip(keyring.signer()).map(sign);
-            Ok(ok(slot, &VerifiedBody::of(&verdict, receipt)))
+            Ok(ok_at_slot(slot, &VerifiedBody::of(&verdict, receipt)))
         }
-        reply => Err(unexpected(reply)),
+        reply => Err(reply_to_problem(reply)),
     }
 }
 
 /// Writes data on a lock, on behalf of its holder if there is a token.
-pub(crate) async fn write(context: Context, fields: Box<WriteParams>) -> HandlerResult {
+pub(crate) async fn write_metadata(context: Context, fields: Box<WriteParams>) -> HandlerResult {
     let has_proof = fields.token.is_some();
     let has_condition = context.headers().contains_key(IF_MATCH);
     let detail = "it needs a `Lock-Token`, and names its grant; `version` names the written data";
     refuse_if(has_condition && !has_proof, "If-Match", detail)?;
-    let proof = || context.proof(fields.token, fields.signature, fields.session);
+    let proof = || context.grant_proof(fields.token, fields.signature, fields.session);
     let proof = has_proof.then(proof).transpose()?;
     let numbered = (fields.session, fields.seq, fields.done_through);
-    let client = context.caller(numbered).await?;
-    let key = context.key();
+    let client = context.retry_identity(numbered).await?;
+    let key = context.lock_key();
     let write = Box::new(command::Write {
         key: key.clone(),
         fence: None,
@@ -144,13 +146,16 @@ pub(crate) async fn write(context: Context, fields: Box<WriteParams>) -> Handler
         taints: fields.taints,
     });
     let decided = context
-        .decide(client, ClientRequest::Write { write, proof })
+        .submit_change(client, ClientRequest::Write { write, proof })
         .await?;
     respond!(decided, Answer::Written { version } => WrittenBody::of(&key, version))
 }
 
 /// Lets a fence pass the gate of the lock, or removes the gate.
-pub(crate) async fn gate(context: Context, fields: Box<GateParams>) -> HandlerResult {
+pub(crate) async fn pass_or_remove_gate(
+    context: Context,
+    fields: Box<GateParams>,
+) -> HandlerResult {
     let (fence, removes) = (fields.fence, fields.remove.unwrap_or_default());
     if fence.is_none() && !removes {
         let detail = "the fence of the client that wants to write is required; `remove=true` removes the gate";
@@ -158,22 +163,24 @@ pub(crate) async fn gate(context: Context, fields: Box<GateParams>) -> HandlerRe
     }
     let detail = "give `fence` or `remove`, not both";
     refuse_if(fence.is_some() && removes, "remove", detail)?;
-    let key = context.key();
+    let key = context.lock_key();
     let pass = ClientRequest::Pass { key, fence };
-    let decided = context.decide(context.keyed()?, pass).await?;
-    respond!(decided, Answer::Passed { gate } => PassedBody::of(&context.key(), gate))
+    let decided = context
+        .submit_change(context.idempotency_identity()?, pass)
+        .await?;
+    respond!(decided, Answer::Passed { gate } => PassedBody::of(&context.lock_key(), gate))
 }
 
 /// Transfers a lock from its holder to a waiting client. No other client gets it in between.
 pub(crate) async fn transfer(context: Context, fields: Box<Transfer>) -> HandlerResult {
     let detail = "the `ticket` of the next holder is required: `GET` on the lock shows the queue";
     let to = fields.to.ok_or_else(|| Problem::missing("to", detail))?;
-    let proof = context.proof(fields.token, fields.signature, fields.session)?;
+    let proof = context.grant_proof(fields.token, fields.signature, fields.session)?;
     let numbered = (fields.session, fields.seq, fields.done_through);
-    let client = context.caller(numbered).await?;
+    let client = context.retry_identity(numbered).await?;
     let decided = context
-        .decide(client, ClientRequest::Transfer { proof, to })
+        .submit_change(client, ClientRequest::Transfer { proof, to })
         .await?;
     respond!(decided, Answer::Transferred { fence, to } =>
-        TransferredBody::of(&context.key(), fence, to))
+        TransferredBody::of(&context.lock_key(), fence, to))
 }

@@ -3,7 +3,8 @@
 use crate::request::cursor::{Cursors, LockCursor};
 use crate::request::keys::to_hex;
 use crate::response::document::{
-    AsText, BlockerBody, JSON, ModeBody, document, documents, lossy, nonzero, ok, tagged, texts,
+    AsText, BlockerBody, JSON, ModeBody, documents, json_response, nonzero_fence, ok_at_slot,
+    to_strings, utf8_lossy, with_etag,
 };
 use crate::transport::body::Response;
 use http::{HeaderName, HeaderValue, StatusCode};
@@ -33,21 +34,21 @@ documents! {
         fence: u64 = grant.fence.get(),
         /// The time to live, which each renewal restarts. null if the lock is not renewed: it has a
         /// fixed end, belongs to a session, or never expires.
-        ttl_ms: Option<u64> = ttl_of(grant),
-        holder: Cow<'a, str> = lossy(&grant.holder),
+        ttl_ms: Option<u64> = renewable_ttl_ms(grant),
+        holder: Cow<'a, str> = utf8_lossy(&grant.holder),
         /// The session to which the grant belongs.
         session?: Option<String> = grant.session.map(SessionId::to_hex),
         /// How often the session has entered the lock, if the grant is re-entrant.
-        entered?: Option<u32> = entered_of(grant.entered),
+        entered?: Option<u32> = reentry_count(grant.entered),
         /// All locks of a claim on more than one lock.
-        all?: Vec<PartBody> = PartBody::all_of(&grant.parts),
+        all?: Vec<PartBody> = PartBody::from_lock_set(&grant.parts),
         /// For a claim for limits or for an item: the address at which the holder renews and releases the
         /// grant. With `:done` or `:fail` appended, it ends the attempt at an item.
         location?: Option<String> = None,
         /// The item, in the answer to a worker.
         item?: Option<ItemBody<'a>> = None,
         /// The remaining time, if it is less than `ttl_ms` or if there is no `ttl_ms`.
-        remaining_ms?: Option<u64> = remaining_of(grant),
+        remaining_ms?: Option<u64> = grant_remaining_ms(grant),
         /// The lock was granted to an earlier attempt of the same request.
         replayed?: bool = grant.replayed,
         /// Warnings about the request.
@@ -79,7 +80,7 @@ documents! {
         /// The time until a delay or a pause between attempts ends, or until a failed item is removed.
         remaining_ms?: Option<u64> = view.remaining_ms,
         /// The worker that has the item.
-        holder?: Cow<'a, str> = lossy(&view.holder),
+        holder?: Cow<'a, str> = utf8_lossy(&view.holder),
         /// The fence of that worker.
         fence?: Option<u64> = view.fence.map(Fence::get),
         /// The last failed attempt.
@@ -88,7 +89,7 @@ documents! {
 
     /// A failed attempt at an item.
     struct FailureBody<'a> of(failure: &'a ItemFailure) {
-        worker: Cow<'a, str> = lossy(&failure.worker),
+        worker: Cow<'a, str> = utf8_lossy(&failure.worker),
         /// The exit status of the worker's command, if the worker reported one.
         exit_status?: Option<i32> = failure.exit_status,
         /// The worker's explanation, or how it lost the item.
@@ -99,7 +100,7 @@ documents! {
     struct PartBody of(part: &Part) {
         lock: String = part.key.to_string(),
         #[serde(flatten)]
-        mode: ModeBody = ModeBody::of(part.mode),
+        mode: ModeBody = ModeBody::from_mode(part.mode),
     }
 
     /// A claim that waits.
@@ -140,8 +141,8 @@ documents! {
         lock: String = parts.first().key.to_string(),
         fence: u64 = fence.get(),
         #[serde(flatten)]
-        mode: ModeBody = ModeBody::of(parts.first().mode),
-        all?: Vec<PartBody> = PartBody::all_of(parts),
+        mode: ModeBody = ModeBody::from_mode(parts.first().mode),
+        all?: Vec<PartBody> = PartBody::from_lock_set(parts),
     }
 
     /// A released grant, or one from which an entry was removed.
@@ -151,7 +152,7 @@ documents! {
         /// The grant had ended before.
         already: bool,
         /// How many entries of the session remain.
-        entered?: Option<u32> = entered_of(entered),
+        entered?: Option<u32> = reentry_count(entered),
     }
 
     /// The state of a lock.
@@ -174,7 +175,7 @@ documents! {
         written?: Option<CardBody<'a>> =
             view.card.as_ref().filter(|card| card.version > Version::default()).map(CardBody::of),
         /// The highest fence that has passed the gate, if the lock has one.
-        gate?: Option<u64> = view.card.as_ref().and_then(|card| nonzero(card.gate)),
+        gate?: Option<u64> = view.card.as_ref().and_then(|card| nonzero_fence(card.gate)),
     }
 
     /// The data on a lock.
@@ -185,16 +186,16 @@ documents! {
         value_hex?: Option<String> =
             str::from_utf8(&card.value).is_err().then(|| to_hex(&card.value)),
         /// The fence of the grant with which the value was written, if any.
-        fence?: Option<u64> = nonzero(card.fence),
+        fence?: Option<u64> = nonzero_fence(card.fence),
         labels?: Option<String> = (!card.labels.is_empty()).then(|| card.labels.to_string()),
         taints?: Option<String> = (!card.taints.is_empty()).then(|| card.taints.to_string()),
     }
 
     /// A holder of a lock.
     struct HolderBody<'a> of(view: &'a HolderView) {
-        holder: Cow<'a, str> = lossy(&view.holder),
+        holder: Cow<'a, str> = utf8_lossy(&view.holder),
         #[serde(flatten)]
-        mode: ModeBody = ModeBody::of(view.mode),
+        mode: ModeBody = ModeBody::from_mode(view.mode),
         fence: u64 = view.fence.get(),
         session?: Option<String> = view.session.map(SessionId::to_hex),
         held_ms: u64 = view.held_ms,
@@ -203,16 +204,16 @@ documents! {
         /// An operator has revoked the grant, and it ends after this time.
         revoked_ms?: Option<u64> = view.revoked_ms,
         /// How often the session has entered a re-entrant grant.
-        entered?: Option<u32> = entered_of(view.entered),
+        entered?: Option<u32> = reentry_count(view.entered),
         /// The other locks of the same claim, which end with this one.
-        others?: Vec<String> = texts(&view.others),
+        others?: Vec<String> = to_strings(&view.others),
     }
 
     /// A claim that waits for a lock.
     struct WaiterBody<'a> of(view: &'a WaiterView) {
-        holder: Cow<'a, str> = lossy(&view.holder),
+        holder: Cow<'a, str> = utf8_lossy(&view.holder),
         #[serde(flatten)]
-        mode: ModeBody = ModeBody::of(view.mode),
+        mode: ModeBody = ModeBody::from_mode(view.mode),
         ticket: String = view.ticket.to_string(),
         waiting_ms: u64 = view.waiting_ms,
         priority?: u8 = view.priority,
@@ -230,20 +231,20 @@ documents! {
         locks: Vec<LockBody<'a>> = page.locks.iter().map(LockBody::of).collect(),
         /// The cursor of the next page, if there is one.
         cursor?: Option<String> =
-            cursors.next(&page.locks, page.more, |last| LockCursor::of(last, order)),
+            cursors.next_cursor(&page.locks, page.more, |last| LockCursor::from_view(last, order)),
     }
 }
 
 impl PartBody {
     /// Empty for a single lock, since the grant names it already.
-    fn all_of(parts: &LockSet) -> Vec<Self> {
+    fn from_lock_set(parts: &LockSet) -> Vec<Self> {
         let many = parts.count() > 1;
         parts.iter().filter(|_| many).map(Self::of).collect()
     }
 }
 
 /// The time that each renewal restarts.
-const fn ttl_of(grant: &Grant) -> Option<u64> {
+const fn renewable_ttl_ms(grant: &Grant) -> Option<u64> {
     match grant.life {
         Lifetime::Lease { ttl_ms } => Some(ttl_ms),
         Lifetime::Static | Lifetime::Fixed { .. } | Lifetime::Session => None,
@@ -252,36 +253,36 @@ const fn ttl_of(grant: &Grant) -> Option<u64> {
 
 /// The first answer needs no remaining time, since `ttl_ms` is the same, unless the grant continues
 /// with less.
-fn remaining_of(grant: &Grant) -> Option<u64> {
-    let is_less = |left: u64| ttl_of(grant).is_none_or(|ttl_ms| left < ttl_ms);
+fn grant_remaining_ms(grant: &Grant) -> Option<u64> {
+    let is_less = |left: u64| renewable_ttl_ms(grant).is_none_or(|ttl_ms| left < ttl_ms);
     grant
         .remaining_ms
         .filter(|left| grant.replayed || is_less(*left))
 }
 
 /// The number of entries. Zero means that the grant is not re-entrant, or has ended.
-fn entered_of(entered: u32) -> Option<u32> {
+fn reentry_count(entered: u32) -> Option<u32> {
     (entered > 0).then_some(entered)
 }
 
 impl GrantBody<'_> {
     /// The same grant with its `location`.
-    pub(crate) fn at(self, location: Option<String>) -> Self {
+    pub(crate) fn with_location(self, location: Option<String>) -> Self {
         Self { location, ..self }
     }
 }
 
 /// The lock was granted. `warnings` tell the client what it may have meant differently.
-pub(crate) fn granted(
+pub(crate) fn grant_response(
     (grant, token): (&Grant, &TokenText),
     (location, item): (Option<String>, Option<&ItemView>),
     slot: Slot,
     warnings: Vec<String>,
 ) -> Response {
-    let mut body = GrantBody::of(grant, token).at(location);
+    let mut body = GrantBody::of(grant, token).with_location(location);
     body.item = item.map(ItemBody::of);
     body.warnings.extend(warnings.into_iter().map(Cow::Owned));
-    let mut response = ok(slot, &body);
+    let mut response = ok_at_slot(slot, &body);
     if grant.replayed {
         let headers = response.headers_mut();
         headers.insert(IDEMPOTENT_REPLAYED, HeaderValue::from_static("true"));
@@ -291,22 +292,22 @@ pub(crate) fn granted(
 
 /// The claim still waits. If the client sent no key, it cannot ask for the ticket again, so the
 /// entry does not stay.
-pub(crate) fn accepted(
+pub(crate) fn ticket_response(
     ticket: TicketId,
     position: Option<u64>,
     is_kept: bool,
     slot: Slot,
 ) -> Response {
     let body = TicketBody::of(ticket, position, is_kept);
-    document(StatusCode::ACCEPTED, JSON, Some(slot), &body)
+    json_response(StatusCode::ACCEPTED, JSON, Some(slot), &body)
 }
 
 /// The state of a lock, with the fence of its holder as the `ETag`. A lock with several holders has
 /// none, since it could name only one of them.
-pub(crate) fn lock(view: &LockView, slot: Slot) -> Response {
-    let response = ok(slot, &LockBody::of(view));
+pub(crate) fn lock_state_response(view: &LockView, slot: Slot) -> Response {
+    let response = ok_at_slot(slot, &LockBody::of(view));
     match &*view.holders {
-        [holder] => tagged(response, holder.fence.get()),
+        [holder] => with_etag(response, holder.fence.get()),
         _ => response,
     }
 }

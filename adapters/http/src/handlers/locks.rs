@@ -1,16 +1,16 @@
 //! Locks: take, renew, convert, release, show and list them.
 
-use crate::context::{Context, respond, unexpected};
-use crate::handlers::acquire::claim::locks_of;
+use crate::context::{Context, reply_to_problem, respond};
+use crate::handlers::acquire::claim::build_lock_set;
 use crate::handlers::acquire::{any_of, connection_lock};
 use crate::handlers::limits;
 use crate::handlers::lock_bodies::{self, ConvertedBody, LocksBody, ReleasedBody, RenewedBody};
-use crate::handlers::retry_identity::has_number;
+use crate::handlers::retry_identity::require_sequence_number;
 use crate::request::cursor::{LockCursor, PAGE_DEFAULT};
 use crate::request::params::{
-    ClaimParams, Inspect, SingleLockClaim, TtlParam, requests, selection,
+    ClaimParams, Inspect, SingleLockClaim, TtlParam, effective_selector, requests,
 };
-use crate::response::document::{labelled, ok};
+use crate::response::document::{mark_if_stale, ok_at_slot};
 use crate::response::problem::{HandlerResult, Problem, refuse_if};
 use bytes::Bytes;
 use tenure_core::base::values::ParsedDuration;
@@ -31,38 +31,38 @@ requests! {
 
 pub(crate) async fn acquire(context: Context, on_one: Box<SingleLockClaim>) -> HandlerResult {
     let mut claim = on_one.0;
-    let locks = claim.locks(Some(context.key()))?;
-    take(context, locks, claim).await
+    let locks = claim.locks_with_limits(Some(context.lock_key()))?;
+    acquire_lock_set(context, locks, claim).await
 }
 
 pub(crate) async fn acquire_many(context: Context, mut claim: Box<ClaimParams>) -> HandlerResult {
-    any_of::check(&claim)?;
+    any_of::check_search_fields(&claim)?;
     let locks = if claim.any.is_some() && claim.all.is_none() {
-        any_of::found(&context, &mut claim).await?
+        any_of::find_candidates(&context, &mut claim).await?
     } else {
         let key = claim.key_values.take();
-        claim.locks(key)?
+        claim.locks_with_limits(key)?
     };
-    take(context, locks, claim).await
+    acquire_lock_set(context, locks, claim).await
 }
 
 /// Takes locks, or waits in their queues.
-pub(crate) async fn take(
+pub(crate) async fn acquire_lock_set(
     context: Context,
     locks: LockSet,
     claim: Box<ClaimParams>,
 ) -> HandlerResult {
-    let context = context.signed_by(claim.claimant()?);
+    let context = context.with_claimant(claim.signature_binding()?);
     let key = claim.public_key;
     let numbered = (claim.session, claim.seq, claim.done_through);
-    let client = match (context.caller(numbered).await?, &key) {
+    let client = match (context.retry_identity(numbered).await?, &key) {
         (RetryIdentity::Key(id), Some(key)) => RetryIdentity::Key(id.bound_to(key)),
         (client, _) => client,
     };
     if claim.session.is_some() {
         let detail = "a lock of a session needs no key: the secret of the session proves it";
         refuse_if(key.is_some(), "public_key", detail)?;
-        has_number(client)?;
+        require_sequence_number(client)?;
     }
     let (is_kept, is_async) = (
         client != RetryIdentity::None,
@@ -74,27 +74,27 @@ pub(crate) async fn take(
     }
     let is_connected = matches!(claim.ttl, Some(TtlParam::Connected));
     let limited = claim.limits.clone();
-    let acquire = claim.acquire(locks, &context)?;
+    let acquire = claim.into_acquire(locks, &context)?;
     let detail = "a lock with ttl=connection can't have a key, a session or `async`";
     let is_bound = is_async || key.is_some() || is_kept;
     refuse_if(is_connected && is_bound, "ttl", detail)?;
     let warnings = match limited {
-        Some(pairs) if context.explains() => {
-            return Box::pin(limits::explain(&context, (client, acquire), pairs)).await;
+        Some(pairs) if context.is_dry_run() => {
+            return Box::pin(limits::explain_claim(&context, (client, acquire), pairs)).await;
         }
-        Some(pairs) => Box::pin(limits::warnings(&context, pairs)).await,
+        Some(pairs) => Box::pin(limits::no_limit_warnings(&context, pairs)).await,
         None => Vec::new(),
     };
     if is_connected {
         return Box::pin(connection_lock::acquire(&context, acquire, warnings)).await;
     }
     let wait_ms = acquire.wait_ms;
-    let mut call = context.call(client, ClientRequest::Acquire(acquire))?;
+    let mut call = context.start_call(client, ClientRequest::Acquire(acquire))?;
     call.key = key;
-    let first = context.first(&mut call).await?;
+    let first = context.await_first_answer(&mut call).await?;
     let waits = (is_kept, is_async);
     context
-        .wait_for(call, first, wait_ms, waits, warnings)
+        .await_claim(call, first, wait_ms, waits, warnings)
         .await
 }
 
@@ -102,14 +102,14 @@ pub(crate) async fn take(
 pub(crate) async fn renew(context: Context, mut fields: Box<RenewParams>) -> HandlerResult {
     let sharing = (fields.mode, fields.permits, fields.capacity);
     if fields.all.is_some() || sharing != (None, None, None) {
-        let locks = converted(&context.key(), &mut fields)?;
+        let locks = parse_new_modes(&context.lock_key(), &mut fields)?;
         return convert(context, locks, fields).await;
     }
     refuse_if(fields.wait.is_some(), "wait", "a renewal never waits")?;
     // A renewal is never answered from a stored result (rule 15), so the client's key is not passed
     // on. An invalid key is an error here as well.
     let numbered = (fields.session, fields.seq, fields.done_through);
-    context.caller(numbered).await?;
+    context.retry_identity(numbered).await?;
     let detail = "`follows` needs the `ttl` to which the lease is shortened";
     refuse_if(
         fields.follows.is_some() && fields.ttl.is_none(),
@@ -117,12 +117,12 @@ pub(crate) async fn renew(context: Context, mut fields: Box<RenewParams>) -> Han
         detail,
     )?;
     let mut warnings = Vec::new();
-    let context = context.following(fields.follows);
+    let context = context.with_previous_renewal(fields.follows);
     let ask = ClientRequest::Renew {
-        proof: context.proof(fields.token, fields.signature, fields.session)?,
+        proof: context.grant_proof(fields.token, fields.signature, fields.session)?,
         ttl_ms: fields.ttl.map(lease_ms).transpose()?,
     };
-    let decided = context.decide(RetryIdentity::None, ask).await?;
+    let decided = context.submit_change(RetryIdentity::None, ask).await?;
     respond!(decided, Answer::Renewed { fence, ttl_ms, revoked_ms, renewal, remaining_ms } => {
         if let (Some(_), Some(_), Some(number)) = (fields.ttl, remaining_ms, renewal) {
             warnings.push(format!(
@@ -130,14 +130,14 @@ pub(crate) async fn renew(context: Context, mut fields: Box<RenewParams>) -> Han
                  to end it earlier, repeat the request with follows={number}"
             ));
         }
-        RenewedBody::of(&context.key(), fence, ttl_ms, revoked_ms, renewal, remaining_ms, warnings)
+        RenewedBody::of(&context.lock_key(), fence, ttl_ms, revoked_ms, renewal, remaining_ms, warnings)
     })
 }
 
 /// The new time to live of a renewed grant.
 fn lease_ms(lives: TtlParam) -> Result<u64, Problem> {
     let detail = match lives {
-        TtlParam::For(ttl) => return Ok(ttl.ms()),
+        TtlParam::For(ttl) => return Ok(ttl.as_ms()),
         TtlParam::Connected => "only a new claim can bind a lock to its connection",
         TtlParam::Static => "a renewal needs a duration: it can't make the lock static",
     };
@@ -145,14 +145,14 @@ fn lease_ms(lives: TtlParam) -> Result<u64, Problem> {
 }
 
 /// The locks of the grant of `key`, or some of them, with their new modes.
-fn converted(key: &Key, fields: &mut RenewParams) -> Result<LockSet, Problem> {
+fn parse_new_modes(key: &Key, fields: &mut RenewParams) -> Result<LockSet, Problem> {
     let detail = "a request renews or converts: what is converted keeps what is left of its life";
     refuse_if(fields.ttl.is_some(), "ttl", detail)?;
     refuse_if(fields.follows.is_some(), "follows", detail)?;
     let all = fields.all.take();
     let sharing = (fields.mode, fields.permits, fields.capacity);
     let one = all.is_none().then(|| key.clone());
-    let locks = locks_of(one, all, sharing)?;
+    let locks = build_lock_set(one, all, sharing)?;
     let detail = "the address must name the first of these locks, in the order of names";
     refuse_if(locks.first().key != *key, "all", detail)?;
     Ok(locks)
@@ -161,18 +161,20 @@ fn converted(key: &Key, fields: &mut RenewParams) -> Result<LockSet, Problem> {
 /// Changes the modes in which a grant holds its locks. The request may wait.
 async fn convert(context: Context, locks: LockSet, fields: Box<RenewParams>) -> HandlerResult {
     let numbered = (fields.session, fields.seq, fields.done_through);
-    let client = context.caller(numbered).await?;
-    let proof = context.proof(fields.token, fields.signature, fields.session)?;
-    let wait_ms = fields.wait.map_or(0, ParsedDuration::ms);
+    let client = context.retry_identity(numbered).await?;
+    let proof = context.grant_proof(fields.token, fields.signature, fields.session)?;
+    let wait_ms = fields.wait.map_or(0, ParsedDuration::as_ms);
     let ask = ClientRequest::Convert(proof.convert(locks.clone(), wait_ms));
-    let mut call = context.call(client, ask)?;
+    let mut call = context.start_call(client, ask)?;
     call.key = fields.token.and_then(|token| token.key);
-    match context.first(&mut call).await? {
-        (Answer::Converted { fence }, _, slot) => Ok(ok(slot, &ConvertedBody::of(&locks, fence))),
+    match context.await_first_answer(&mut call).await? {
+        (Answer::Converted { fence }, _, slot) => {
+            Ok(ok_at_slot(slot, &ConvertedBody::of(&locks, fence)))
+        }
         first => {
             let waits = (client != RetryIdentity::None, false);
             context
-                .wait_for(call, first, wait_ms, waits, Vec::new())
+                .await_claim(call, first, wait_ms, waits, Vec::new())
                 .await
         }
     }
@@ -180,22 +182,28 @@ async fn convert(context: Context, locks: LockSet, fields: Box<RenewParams>) -> 
 
 pub(crate) async fn release(context: Context, fields: Box<ReleaseParams>) -> HandlerResult {
     let ask = ClientRequest::Release {
-        proof: context.proof(fields.token, fields.signature, fields.session)?,
+        proof: context.grant_proof(fields.token, fields.signature, fields.session)?,
         all: fields.all_entries.unwrap_or_default(),
     };
     let numbered = (fields.session, fields.seq, fields.done_through);
-    let client = context.caller(numbered).await?;
-    let decided = context.decide(client, ask).await?;
+    let client = context.retry_identity(numbered).await?;
+    let decided = context.submit_change(client, ask).await?;
     respond!(decided, Answer::Released { fence, already, entered } =>
-        ReleasedBody::of(&context.key(), fence, already, entered))
+        ReleasedBody::of(&context.lock_key(), fence, already, entered))
 }
 
 pub(crate) async fn show(context: Context, fields: Box<Inspect>) -> HandlerResult {
     let is_stale = fields.stale.unwrap_or_default();
-    let key = context.key();
-    match context.read(Query::Inspect { key }.ask(is_stale)).await? {
-        Reply::Lock { view, slot, .. } => Ok(labelled(lock_bodies::lock(&view, slot), is_stale)),
-        reply => Err(unexpected(reply)),
+    let key = context.lock_key();
+    match context
+        .query_node(Query::Inspect { key }.ask(is_stale))
+        .await?
+    {
+        Reply::Lock { view, slot, .. } => Ok(mark_if_stale(
+            lock_bodies::lock_state_response(&view, slot),
+            is_stale,
+        )),
+        reply => Err(reply_to_problem(reply)),
     }
 }
 
@@ -205,22 +213,25 @@ pub(crate) async fn list(context: Context, fields: Box<LocksParams>) -> HandlerR
     let mut listing = Listing {
         prefix: prefix.map_or_else(Bytes::new, path_prefix),
         labels: fields.condition,
-        selector: selection(fields.selector.as_ref(), fields.reserved),
+        selector: effective_selector(fields.selector.as_ref(), fields.reserved),
         tolerates: fields.tolerates,
         order: fields.sort.unwrap_or_default(),
         after: None,
         limit: fields.limit.unwrap_or(PAGE_DEFAULT),
     };
     let cursors = context.cursors();
-    if let Some(last) = cursors.read(fields.cursor.as_deref(), LockCursor::parse)? {
-        last.go_on(&mut listing);
+    if let Some(last) = cursors.decode(fields.cursor.as_deref(), LockCursor::parse)? {
+        last.apply_to_listing(&mut listing);
     }
     let order = listing.order.clone();
-    match context.read(Query::List(listing).ask(is_stale)).await? {
+    match context
+        .query_node(Query::List(listing).ask(is_stale))
+        .await?
+    {
         Reply::Locks { page, slot, .. } => {
             let body = LocksBody::of(&page, &order, cursors);
-            Ok(labelled(ok(slot, &body), is_stale))
+            Ok(mark_if_stale(ok_at_slot(slot, &body), is_stale))
         }
-        reply => Err(unexpected(reply)),
+        reply => Err(reply_to_problem(reply)),
     }
 }

@@ -3,12 +3,12 @@
 //! No such request changes the voters at once. A new member first learns what the others have, and
 //! votes from a later epoch on (`docs/CONSENSUS.md`).
 
-use crate::context::{Context, refused};
-use crate::handlers::config::change::{hash, marked};
+use crate::context::{Context, answer_to_problem};
+use crate::handlers::config::change::{format_config_hash, versioned_response};
 use crate::request::authentication::ClusterTlsInfo;
 use crate::request::keys::to_hex;
 use crate::request::params::{ChangeParams, ROLES, requests};
-use crate::response::document::{documents, ok};
+use crate::response::document::{documents, ok_at_slot};
 use crate::response::problem::{HandlerResult, Problem};
 use sha2::{Digest as _, Sha256};
 use std::mem::take;
@@ -46,7 +46,7 @@ documents! {
     /// A new member.
     struct NewBody of(mark: ConfigVersion, node: NodeId, already: bool) {
         change: u64 = mark.change.get(),
-        hash: String = hash(mark),
+        hash: String = format_config_hash(mark),
         id: u64 = node.get(),
         /// An earlier request had added the member.
         already?: bool,
@@ -55,7 +55,7 @@ documents! {
     /// An invitation.
     struct InvitedBody of(mark: ConfigVersion, secret: String) {
         change: u64 = mark.change.get(),
-        hash: String = hash(mark),
+        hash: String = format_config_hash(mark),
         /// The secret with which one server may join, once.
         secret: String,
     }
@@ -78,79 +78,81 @@ documents! {
 
 /// Adds a member. An operator starts it afterwards.
 pub(crate) async fn add(context: Context, fields: Box<NewMember>) -> HandlerResult {
-    put_new(context, fields, None).await
+    add_or_replace(context, fields, None).await
 }
 
 /// Adds a member in the place of the one in the address.
 pub(crate) async fn replace(context: Context, fields: Box<NewMember>) -> HandlerResult {
-    let old = node_of(&context)?;
-    put_new(context, fields, Some(old)).await
+    let old = member_id_in_path(&context)?;
+    add_or_replace(context, fields, Some(old)).await
 }
 
 pub(crate) async fn remove(context: Context, fields: Box<ChangeParams>) -> HandlerResult {
-    change_one(context, fields.by, |node| Change::Remove { node }).await
+    change_member(context, fields.by, |node| Change::Remove { node }).await
 }
 
 pub(crate) async fn change_role(context: Context, fields: Box<ChangeRole>) -> HandlerResult {
     let role = fields.role;
     let role = role.ok_or_else(|| Problem::missing("role", ROLES))?;
-    change_one(context, fields.by, |node| Change::Role { node, role }).await
+    change_member(context, fields.by, |node| Change::Role { node, role }).await
 }
 
 pub(crate) async fn approve(context: Context, fields: Box<ChangeParams>) -> HandlerResult {
-    change_one(context, fields.by, |node| Change::Approve { node }).await
+    change_member(context, fields.by, |node| Change::Approve { node }).await
 }
 
 pub(crate) async fn drain(context: Context, fields: Box<ChangeParams>) -> HandlerResult {
     let drains = true;
-    change_one(context, fields.by, |node| Change::Drain { node, drains }).await
+    change_member(context, fields.by, |node| Change::Drain { node, drains }).await
 }
 
 pub(crate) async fn undrain(context: Context, fields: Box<ChangeParams>) -> HandlerResult {
     let drains = false;
-    change_one(context, fields.by, |node| Change::Drain { node, drains }).await
+    change_member(context, fields.by, |node| Change::Drain { node, drains }).await
 }
 
 /// Makes the change that `change` returns for the member in the address.
-async fn change_one(
+async fn change_member(
     context: Context,
     by: Option<String>,
     change: impl FnOnce(NodeId) -> Change,
 ) -> HandlerResult {
-    let node = node_of(&context)?;
-    let change = |shared: &SharedConfig| Ok(change(known(shared, node)?.node));
-    context.configure(by, change).await
+    let node = member_id_in_path(&context)?;
+    let change = |shared: &SharedConfig| Ok(change(find_member(shared, node)?.node));
+    context.change_and_respond(by, change).await
 }
 
-/// Changes the addresses and the location of a member.
-pub(crate) async fn place(context: Context, fields: Box<Places>) -> HandlerResult {
-    let node = node_of(&context)?;
+pub(crate) async fn change_addresses(context: Context, fields: Box<Places>) -> HandlerResult {
+    let node = member_id_in_path(&context)?;
     let by = fields.by;
     let places = [fields.peer, fields.client, fields.http, fields.location];
     let change = |shared: &SharedConfig| {
-        let mut member = known(shared, node)?.clone();
-        put_places(&mut member, places);
+        let mut member = find_member(shared, node)?.clone();
+        set_addresses(&mut member, places);
         Ok(Change::Member(member))
     };
-    context.configure(by, change).await
+    context.change_and_respond(by, change).await
 }
 
 /// Creates a secret with which one server may join.
 pub(crate) async fn invite(context: Context, fields: Box<InviteParams>) -> HandlerResult {
-    let secret = draw_secret(context.state().keyring.now().cluster)?;
+    let secret = generate_secret(context.state().keyring.current().cluster)?;
     let change = Change::Invite {
-        secret_hash: hash_of(&secret),
+        secret_hash: hash_secret(&secret),
         role: fields.role.unwrap_or_default(),
         approve: fields.approve.unwrap_or_default(),
-        ttl_ms: fields.invite_ttl.map_or(INVITE_MS, ParsedDuration::ms),
+        ttl_ms: fields.invite_ttl.map_or(INVITE_MS, ParsedDuration::as_ms),
     };
-    let (mark, slot) = context.change(fields.by, |_| Ok(change)).await?;
-    Ok(marked(mark, slot, &InvitedBody::of(mark, secret)))
+    let (mark, slot) = context.change_config(fields.by, |_| Ok(change)).await?;
+    Ok(versioned_response(
+        mark,
+        slot,
+        &InvitedBody::of(mark, secret),
+    ))
 }
 
-/// Withdraws an invitation.
-pub(crate) async fn uninvite(context: Context, fields: Box<Uninvite>) -> HandlerResult {
-    let digest = |secret: String| hash_of(&Invitation::digits_of(&secret));
+pub(crate) async fn withdraw_invitation(context: Context, fields: Box<Uninvite>) -> HandlerResult {
+    let digest = |secret: String| hash_secret(&Invitation::extract_digits(&secret));
     let hash = fields.secret.map(digest);
     let begins = hash.map(|hash| to_hex(&hash)).or(fields.secret_hash);
     let detail = "name the invitation by its `secret` or `secret_hash`";
@@ -160,19 +162,19 @@ pub(crate) async fn uninvite(context: Context, fields: Box<Uninvite>) -> Handler
         let mut found = invites.filter(|hash| to_hex(hash).starts_with(&begins));
         match (found.next(), found.next()) {
             (Some(secret_hash), None) => Ok(Change::Uninvite { secret_hash }),
-            (None, _) => Err(no_open_invitation(shared, hash)),
+            (None, _) => Err(no_invitation_error(shared, hash)),
             (Some(_), Some(_)) => Err(Problem::bad_value(
                 "secret_hash",
                 "several invitations match: give more digits",
             )),
         }
     };
-    context.configure(fields.by, change).await
+    context.change_and_respond(fields.by, change).await
 }
 
 /// Why the invitation with this hash cannot be withdrawn. A used one may still give the token key to
 /// its server, so it is not called unknown.
-fn no_open_invitation(shared: &SharedConfig, hash: Option<[u8; 32]>) -> Problem {
+fn no_invitation_error(shared: &SharedConfig, hash: Option<[u8; 32]>) -> Problem {
     let used = hash.and_then(|hash| shared.used_invite(&hash));
     let user = used.and_then(|used| shared.member(used.node));
     let Some(observer) = user.filter(|member| member.role == Role::Observer) else {
@@ -192,9 +194,9 @@ pub(crate) async fn join(context: Context, fields: Box<JoinParams>) -> HandlerRe
         codes::INVITATION_USED,
         codes::INVITATION_OVER,
     ];
-    let from = context.from();
+    let from = context.client_ip();
     answer_join(context, fields).await.inspect_err(|problem| {
-        if WRONG.into_iter().any(|code| problem.is(code)) {
+        if WRONG.into_iter().any(|code| problem.has_code(code)) {
             let why = format!("an invitation: {}", problem.detail());
             log_refused_credential(from, &why);
         }
@@ -203,21 +205,22 @@ pub(crate) async fn join(context: Context, fields: Box<JoinParams>) -> HandlerRe
 
 async fn answer_join(context: Context, fields: Box<JoinParams>) -> HandlerResult {
     let places = [fields.peer, fields.client, fields.http, fields.location];
-    let member = reachable(places)?;
+    let member = member_from_addresses(places)?;
     let (state, level) = (context.state(), fields.level);
     let (shared, node, slot, token_key) = match (fields.secret, fields.id) {
         // The secret proves that the server may join.
         (Some(secret), None) => {
-            let digits = Invitation::digits_of(&secret);
-            let hash = hash_of(&digits);
-            let cluster = state.keyring.now().cluster;
+            let digits = Invitation::extract_digits(&secret);
+            let hash = hash_secret(&digits);
+            let cluster = state.keyring.current().cluster;
             let is_current = |secure: &ClusterTlsInfo| digits.ends_with(&*secure.authority);
             // An invitation ends with the token key of the authority that it names. An owner of a
             // dropped key may have kept one.
             if cluster.as_ref().is_some_and(|secure| !is_current(secure)) {
-                return Err(Problem::invitation_over());
+                return Err(Problem::invitation_expired());
             }
-            let (shared, used, slot, now) = let_in(&context.itself(), hash, member, level).await?;
+            let (shared, used, slot, now) =
+                admit_by_invitation(&context.for_internal_query(), hash, member, level).await?;
             let admitted = check_admitted(&shared, used, now);
             let told = cluster.filter(|_| admitted.is_ok());
             // A server with the token key may read the configuration without its invitation.
@@ -236,7 +239,7 @@ async fn answer_join(context: Context, fields: Box<JoinParams>) -> HandlerResult
             return Err(Problem::unauthenticated());
         }
         (None, Some(id)) => {
-            let (shared, slot) = join_as(&context, id, &member).await?;
+            let (shared, slot) = admit_added_member(&context, id, &member).await?;
             check_level(&context, level)?;
             (shared, id, slot, None)
         }
@@ -247,7 +250,7 @@ async fn answer_join(context: Context, fields: Box<JoinParams>) -> HandlerResult
         }
     };
     let body = JoinedBody::of(&shared, node, &state.genesis, token_key);
-    Ok(ok(slot, &body))
+    Ok(ok_at_slot(slot, &body))
 }
 
 /// Checks that the server that used an invitation may get the configuration and the token key, which
@@ -261,7 +264,7 @@ fn check_admitted(
 ) -> Result<(), Problem> {
     let node = used.node;
     if used.until <= now {
-        return Err(Problem::invitation_over());
+        return Err(Problem::invitation_expired());
     }
     if shared.awaits_approval(node) {
         let detail =
@@ -281,21 +284,20 @@ fn check_level(context: &Context, known: Option<u8>) -> Result<(), Problem> {
     let detail = format!(
         "the cluster needs level {needed}, which the joining server does not know: install a newer version of Tenure on it"
     );
-    Err(Problem::of_field(codes::CONFIG_UNFIT, "level", detail))
+    Err(Problem::for_field(codes::CONFIG_UNFIT, "level", detail))
 }
 
 /// The member with this number.
-fn known(shared: &SharedConfig, node: NodeId) -> Result<&Member, Problem> {
+fn find_member(shared: &SharedConfig, node: NodeId) -> Result<&Member, Problem> {
     shared.member(node).ok_or_else(Problem::no_such_member)
 }
 
-/// The number of the member in the address.
-fn node_of(context: &Context) -> Result<NodeId, Problem> {
-    let number = values::number(&context.name()?).map(NodeId::new);
+fn member_id_in_path(context: &Context) -> Result<NodeId, Problem> {
+    let number = values::parse_integer(&context.path_name()?).map(NodeId::new);
     number.ok_or_else(Problem::no_such_member)
 }
 
-const fn joining(old: Option<NodeId>, new: Member) -> Change {
+const fn add_or_replace_change(old: Option<NodeId>, new: Member) -> Change {
     match old {
         Some(old) => Change::Replace { old, new },
         None => Change::Add(new),
@@ -304,7 +306,7 @@ const fn joining(old: Option<NodeId>, new: Member) -> Change {
 
 /// The number of this new member, if an earlier attempt of the same request has added it, and the
 /// change that did so.
-fn put_before(
+fn find_already_added(
     shared: &SharedConfig,
     old: Option<NodeId>,
     new: &Member,
@@ -313,21 +315,21 @@ fn put_before(
     there.find_map(|known| {
         let node = known.node;
         let new = new.clone();
-        let change = joining(old, Member { node, ..new });
+        let change = add_or_replace_change(old, Member { node, ..new });
         let made = shared.history().find(|past| past.change == change)?;
         Some((node, made.mark))
     })
 }
 
 /// The number for the next new member, which no member ever had.
-fn next_node(shared: &SharedConfig) -> NodeId {
-    NodeId::new(shared.node_last().get() + 1)
+fn next_member_id(shared: &SharedConfig) -> NodeId {
+    NodeId::new(shared.highest_node_id().get() + 1)
 }
 
 /// The addresses of a member for its peers, for native clients and for HTTP, and its location.
 type MemberAddresses = [Option<String>; 4];
 
-fn put_places(member: &mut Member, [peer, client, http, location]: MemberAddresses) {
+fn set_addresses(member: &mut Member, [peer, client, http, location]: MemberAddresses) {
     member.peer = peer.unwrap_or(take(&mut member.peer));
     member.client = client.unwrap_or(take(&mut member.client));
     member.http = http.unwrap_or(take(&mut member.http));
@@ -335,9 +337,9 @@ fn put_places(member: &mut Member, [peer, client, http, location]: MemberAddress
 }
 
 /// A new member, which has at least an address for its peers.
-fn reachable(places: MemberAddresses) -> Result<Member, Problem> {
+fn member_from_addresses(places: MemberAddresses) -> Result<Member, Problem> {
     let mut member = Member::default();
-    put_places(&mut member, places);
+    set_addresses(&mut member, places);
     if member.peer.is_empty() {
         let detail = "the address for other servers is required";
         return Err(Problem::missing("peer", detail));
@@ -347,7 +349,7 @@ fn reachable(places: MemberAddresses) -> Result<Member, Problem> {
 
 /// Refuses a new member with the peer address of an existing one, since one server cannot be two
 /// members. A member that is being removed has given up its address.
-fn is_new(shared: &SharedConfig, new: &Member) -> Result<(), Problem> {
+fn require_unused_address(shared: &SharedConfig, new: &Member) -> Result<(), Problem> {
     let mut members = shared.members().iter();
     let there =
         members.find(|member| member.peer == new.peer && member.next != Some(PlannedRole::Leave));
@@ -358,17 +360,17 @@ fn is_new(shared: &SharedConfig, new: &Member) -> Result<(), Problem> {
     })
 }
 
-fn hash_of(secret: &str) -> [u8; 32] {
+fn hash_secret(secret: &str) -> [u8; 32] {
     Sha256::digest(secret.as_bytes()).into()
 }
 
 /// Draws a secret of 64 hex digits. In a cluster with TLS the second half is the ID of the
 /// authority, by which a server that joins recognizes the others.
-fn draw_secret(cluster: Option<ClusterTlsInfo>) -> Result<String, Problem> {
+fn generate_secret(cluster: Option<ClusterTlsInfo>) -> Result<String, Problem> {
     let mut secret = [0; 32];
     getrandom::fill(&mut secret).map_err(|error| {
         tracing::error!(%error, "the system has no random numbers for a secret");
-        Problem::failed(&Failure::Busy)
+        Problem::from_failure(&Failure::Busy)
     })?;
     Ok(match cluster {
         Some(secure) => to_hex(&secret[..16]) + &secure.authority,
@@ -384,41 +386,53 @@ fn check_invited(
 ) -> Result<ClusterTime, Problem> {
     match shared.invites().iter().find(|it| it.secret_hash == *hash) {
         Some(invite) if invite.until > now => Ok(invite.until),
-        None if shared.end_of_past_invite(hash).is_none() => {
+        None if shared.past_invite_expiry(hash).is_none() => {
             let detail = "there is no invitation with this secret, or it has expired";
-            Err(Problem::of_field(codes::NOT_INVITED, "secret", detail))
+            Err(Problem::for_field(codes::NOT_INVITED, "secret", detail))
         }
-        Some(_) | None => Err(Problem::invitation_over()),
+        Some(_) | None => Err(Problem::invitation_expired()),
     }
 }
 
 /// Adds a member, which replaces `old` if that is given, and returns its number. A retry gets the
 /// same answer, since the first one may have been lost.
-async fn put_new(context: Context, fields: Box<NewMember>, old: Option<NodeId>) -> HandlerResult {
+async fn add_or_replace(
+    context: Context,
+    fields: Box<NewMember>,
+    old: Option<NodeId>,
+) -> HandlerResult {
     let places = [fields.peer, fields.client, fields.http, fields.location];
-    let mut member = reachable(places)?;
+    let mut member = member_from_addresses(places)?;
     member.role = fields.role.unwrap_or_default();
-    if !context.explains() {
+    if !context.is_dry_run() {
         let (shared, slot, _) = context.read_config(false).await?;
-        if let Some((node, mark)) = put_before(&shared, old, &member) {
-            return Ok(marked(mark, slot, &NewBody::of(mark, node, true)));
+        if let Some((node, mark)) = find_already_added(&shared, old, &member) {
+            return Ok(versioned_response(
+                mark,
+                slot,
+                &NewBody::of(mark, node, true),
+            ));
         }
     }
     let new = |shared: &SharedConfig| {
         match old {
-            Some(old) => drop(known(shared, old)?),
-            None => is_new(shared, &member)?,
+            Some(old) => drop(find_member(shared, old)?),
+            None => require_unused_address(shared, &member)?,
         }
-        member.node = next_node(shared);
-        Ok(joining(old, member.clone()))
+        member.node = next_member_id(shared);
+        Ok(add_or_replace_change(old, member.clone()))
     };
-    let (mark, slot) = context.change(fields.by, new).await?;
-    Ok(marked(mark, slot, &NewBody::of(mark, member.node, false)))
+    let (mark, slot) = context.change_config(fields.by, new).await?;
+    Ok(versioned_response(
+        mark,
+        slot,
+        &NewBody::of(mark, member.node, false),
+    ))
 }
 
 /// Lets in a server by the secret of its invitation. Until that server votes, a retry gets the same
 /// number, since the first answer may have been lost.
-async fn let_in(
+async fn admit_by_invitation(
     context: &Context,
     hash: [u8; 32],
     mut member: Member,
@@ -441,14 +455,14 @@ async fn let_in(
                 "the invitation was used by server {node}: a new server needs another one. If server {node} lost \
                  its data, replace it: `tenure member replace {node}`"
             );
-            return Err(Problem::of_field(codes::INVITATION_USED, "secret", detail));
+            return Err(Problem::for_field(codes::INVITATION_USED, "secret", detail));
         }
         seen_end = Some(check_invited(&shared, &hash, now)?);
         check_level(context, level)?;
-        is_new(&shared, &member)?;
-        member.node = next_node(&shared);
+        require_unused_address(&shared, &member)?;
+        member.node = next_member_id(&shared);
         let configure = Configure {
-            expect: shared.mark().change,
+            expect: shared.version().change,
             by: format!("server {}", member.node),
             change: Change::Join {
                 secret_hash: hash,
@@ -456,30 +470,30 @@ async fn let_in(
             },
         };
         let ask = ClientRequest::Admin(Admin::Configure(configure));
-        match context.decide(RetryIdentity::None, ask).await? {
+        match context.submit_change(RetryIdentity::None, ask).await? {
             // Read the configuration again, so that the answer is what the log has.
             (Answer::Configured { .. } | Answer::Refused(Refusal::ConfigMoved { .. }), _) => {}
-            (answer, slot) => return Err(refused(answer, slot)),
+            (answer, slot) => return Err(answer_to_problem(answer, slot)),
         }
     }
-    Err(Problem::failed(&Failure::Busy))
+    Err(Problem::from_failure(&Failure::Busy))
 }
 
 /// Lets a server start that an operator has added. A voter must not do so: it would start without
 /// the data that it has acknowledged.
-async fn join_as(
+async fn admit_added_member(
     context: &Context,
     node: NodeId,
     member: &Member,
 ) -> Result<(SharedConfig, Slot), Problem> {
     let (shared, slot, _) = context.read_config(false).await?;
-    let found = known(&shared, node)?;
+    let found = find_member(&shared, node)?;
     if found.role != Role::Observer {
         let detail = format!(
             "server {node} is a voter, and must not start with an empty data directory. If it lost its data, \
              replace it: `tenure member replace {node}`"
         );
-        return Err(Problem::of_field(codes::CONFIG_UNFIT, "id", detail));
+        return Err(Problem::for_field(codes::CONFIG_UNFIT, "id", detail));
     }
     if found.peer != member.peer {
         let detail = format!("server {node} is expected at {}", found.peer);

@@ -1,8 +1,8 @@
 //! What a request proves about its client: the session and the key by which a retry is recognized,
 //! and the token of a grant.
 
-use crate::context::{Context, unexpected};
-use crate::request::head::{only, single};
+use crate::context::{Context, reply_to_problem};
+use crate::request::head::{single_header, single_header_text};
 use crate::response::problem::{Problem, refuse_if};
 use http::HeaderMap;
 use sha2::{Digest, Sha256};
@@ -24,48 +24,53 @@ pub(crate) type SessionNumbers = (Option<SessionText>, Option<RequestSeq>, Optio
 impl Context {
     /// The client of this request, by which a retry is recognized. Every request proves its
     /// session, since the next one may go to another server.
-    pub(crate) async fn caller(&self, numbered: SessionNumbers) -> Result<RetryIdentity, Problem> {
-        let client = client_in(self.keyed()?, numbered)?;
+    pub(crate) async fn retry_identity(
+        &self,
+        numbered: SessionNumbers,
+    ) -> Result<RetryIdentity, Problem> {
+        let client = build_retry_identity(self.idempotency_identity()?, numbered)?;
         if let (Some(session), ..) = numbered {
-            self.prove(session).await?;
+            self.verify_session_secret(session).await?;
         }
         Ok(client)
     }
 
     /// The session in the address, if the client has its secret.
-    pub(crate) async fn proved_session(
+    pub(crate) async fn verified_session(
         &self,
         shown: Option<SessionText>,
     ) -> Result<SessionId, Problem> {
-        let session = self.session()?;
+        let session = self.session_in_path()?;
         let detail = "send the `secret` of the session in this header";
         let shown = shown.ok_or_else(|| Problem::missing("Lock-Session", detail))?;
         if shown.session != session {
-            return Err(Problem::failed(&Failure::BadProof));
+            return Err(Problem::from_failure(&Failure::BadProof));
         }
-        self.prove(shown).await?;
+        self.verify_session_secret(shown).await?;
         Ok(session)
     }
 
-    /// The session in the address.
-    pub(crate) fn session(&self) -> Result<SessionId, Problem> {
+    pub(crate) fn session_in_path(&self) -> Result<SessionId, Problem> {
         let detail = "expected the `session` of a holder: 32 hex digits";
-        let session = SessionId::from_hex(&self.name()?);
+        let session = SessionId::from_hex(&self.path_name()?);
         session.ok_or_else(|| Problem::bad_value("session", detail))
     }
 
-    async fn prove(&self, shown: SessionText) -> Result<(), Problem> {
+    async fn verify_session_secret(&self, shown: SessionText) -> Result<(), Problem> {
         let SessionText { session, secret } = shown;
-        match self.read(ClientRequest::Resume { session, secret }).await? {
+        match self
+            .query_node(ClientRequest::Resume { session, secret })
+            .await?
+        {
             Reply::Resumed => Ok(()),
-            reply => Err(unexpected(reply)),
+            reply => Err(reply_to_problem(reply)),
         }
     }
 
     /// The key of the request, if it has one.
-    pub(crate) fn keyed(&self) -> Result<RetryIdentity, Problem> {
+    pub(crate) fn idempotency_identity(&self) -> Result<RetryIdentity, Problem> {
         const NAME: &str = "Idempotency-Key";
-        let Some(value) = only(self.headers(), NAME)? else {
+        let Some(value) = single_header(self.headers(), NAME)? else {
             return Ok(RetryIdentity::None);
         };
         let len = value.len();
@@ -73,11 +78,11 @@ impl Context {
             let detail = format!("{len} bytes; from 1 to {IDEMPOTENCY_KEY_BYTES_MAX}");
             return Err(Problem::bad_value(NAME, detail));
         }
-        Ok(RetryIdentity::Key(request_id(value.as_bytes())))
+        Ok(RetryIdentity::Key(hash_idempotency_key(value.as_bytes())))
     }
 
     /// The grant that the request is about, with its proof.
-    pub(crate) fn proof(
+    pub(crate) fn grant_proof(
         &self,
         token: Option<TokenText>,
         signature: Option<Signature>,
@@ -95,7 +100,7 @@ impl Context {
             Ok(Box::new(Bound { key, signature }))
         });
         Ok(Proof {
-            key: self.key(),
+            key: self.lock_key(),
             fence: token.fence,
             session: session.map(|shown| shown.session),
             token: token.token,
@@ -105,27 +110,29 @@ impl Context {
 
     /// The fence in `If-Match`, if it is there.
     pub(crate) fn expected_fence(&self) -> Result<Option<Fence>, Problem> {
-        let fence = number_expected(self.headers(), "expected a fence, such as \"17\"")?;
+        let fence = parse_if_match(self.headers(), "expected a fence, such as \"17\"")?;
         Ok(fence.map(Fence::new))
     }
 
     /// The number of a configuration change in `If-Match`, if it is there.
     pub(crate) fn expected_change(&self) -> Result<Option<ChangeId>, Problem> {
         let what = "expected the number of a change, such as \"17\"";
-        Ok(number_expected(self.headers(), what)?.map(ChangeId::new))
+        Ok(parse_if_match(self.headers(), what)?.map(ChangeId::new))
     }
 
     /// The default name of a holder. For a user it is empty, because the log has the user's name.
     /// For others it is the client's address, without the port: a retry comes from another port,
     /// and must be the same request.
-    pub(crate) fn holder(&self) -> String {
-        let from = self.from().filter(|_| self.principal() == Principal::Local);
+    pub(crate) fn default_holder(&self) -> String {
+        let from = self
+            .client_ip()
+            .filter(|_| self.principal() == Principal::Local);
         from.map_or_else(String::new, |address| address.to_string())
     }
 }
 
 /// The number of the request in its session, its key, or neither.
-fn client_in(
+fn build_retry_identity(
     keyed: RetryIdentity,
     (session, seq, done_through): SessionNumbers,
 ) -> Result<RetryIdentity, Problem> {
@@ -155,7 +162,7 @@ fn client_in(
 }
 
 /// Requires a number, which every request of a session that changes something has.
-pub(crate) fn has_number(client: RetryIdentity) -> Result<(), Problem> {
+pub(crate) fn require_sequence_number(client: RetryIdentity) -> Result<(), Problem> {
     let detail =
         "number the requests of the session: the first is 1, and a retry has the same number";
     matches!(client, RetryIdentity::Session { .. })
@@ -163,15 +170,16 @@ pub(crate) fn has_number(client: RetryIdentity) -> Result<(), Problem> {
         .ok_or_else(|| Problem::missing("seq", detail))
 }
 
-fn number_expected(headers: &HeaderMap, what: &'static str) -> Result<Option<u64>, Problem> {
-    let condition = single(headers, "If-Match")?;
-    let number = |text| values::number(text).ok_or_else(|| Problem::bad_value("If-Match", what));
+fn parse_if_match(headers: &HeaderMap, what: &'static str) -> Result<Option<u64>, Problem> {
+    let condition = single_header_text(headers, "If-Match")?;
+    let number =
+        |text| values::parse_integer(text).ok_or_else(|| Problem::bad_value("If-Match", what));
     condition.map(number).transpose()
 }
 
 /// Hashes an idempotency key of any length to 128 bits. The hash is cryptographic, so other clients
 /// cannot find a second key for the same ID.
-fn request_id(key: &[u8]) -> RequestId {
+fn hash_idempotency_key(key: &[u8]) -> RequestId {
     let hash = Sha256::new()
         .chain_update(b"tenure idempotency key 1\0")
         .chain_update(key)

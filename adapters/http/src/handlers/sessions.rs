@@ -7,13 +7,15 @@
 //! session's claims cannot name a `public_key`: any client with the secret of the session could
 //! read the token.
 
-use crate::context::{Context, heard, refused, respond, unexpected};
-use crate::handlers::acquire::wait::location;
+use crate::context::{
+    Context, answer_to_problem, next_answer_with_secret, reply_to_problem, respond,
+};
+use crate::handlers::acquire::wait::grant_location;
 use crate::handlers::lock_bodies::GrantBody;
 use crate::handlers::tickets::WaitingBody;
 use crate::request::cursor::{Cursors, PAGE_DEFAULT};
 use crate::request::params::{TtlParam, requests};
-use crate::response::document::{documents, labelled, lossy, ok, texts};
+use crate::response::document::{documents, mark_if_stale, ok_at_slot, to_strings, utf8_lossy};
 use crate::response::problem::{HandlerResult, Problem};
 use bytes::Bytes;
 use std::borrow::Cow;
@@ -24,7 +26,7 @@ use tenure_core::node::input::{ClientRequest, Query};
 use tenure_core::node::output::Reply;
 use tenure_core::protocol::answer::{Answer, Grant, TakenGrant};
 use tenure_core::protocol::command::RetryIdentity;
-use tenure_core::protocol::session_name::{canonical, pairs};
+use tenure_core::protocol::session_name::{canonicalize, parse_pairs};
 use tenure_core::query::{SessionContents, SessionPage, SessionQuery, SessionView};
 
 requests! {
@@ -49,7 +51,7 @@ documents! {
         /// The secret that proves the session, in the header `Lock-Session`.
         secret: String = SessionText { session, secret }.to_string(),
         ttl_ms: u64,
-        identifier: Cow<'a, str> = lossy(identifier),
+        identifier: Cow<'a, str> = utf8_lossy(identifier),
         /// Warnings about the request.
         warnings?: Vec<String>,
     }
@@ -78,70 +80,73 @@ documents! {
     /// The state of a session, for a client that knows only the secret.
     struct BelongingsBody<'a> of(view: &'a SessionContents, tokens: &[Token], context: &Context) {
         session: String = view.session.to_hex(),
-        identifier: Cow<'a, str> = lossy(&view.identifier),
+        identifier: Cow<'a, str> = utf8_lossy(&view.identifier),
         ttl_ms: u64 = view.ttl_ms,
         remaining_ms: u64 = view.remaining_ms,
         /// A number that no request has used so far.
         next_seq: u64 = view.next.get(),
         grants: Vec<GrantBody<'a>> =
-            view.grants.iter().zip(tokens).map(|held| with_token(context, held)).collect(),
+            view.grants.iter().zip(tokens).map(|held| session_grant_body(context, held)).collect(),
         tickets: Vec<WaitingBody<'a>> = view.waiting.iter().map(WaitingBody::of).collect(),
-        cursor?: Option<String> = context.cursors().next(&view.grants, view.more, |last| last.fence),
+        cursor?: Option<String> = context.cursors().next_cursor(&view.grants, view.more, |last| last.fence),
     }
 
     /// A session with some of its locks and tickets.
     struct SessionBody<'a> of(view: &'a SessionView) {
         session: String = view.session.to_hex(),
-        identifier: Cow<'a, str> = lossy(&view.identifier),
+        identifier: Cow<'a, str> = utf8_lossy(&view.identifier),
         ttl_ms: u64 = view.ttl_ms,
         remaining_ms: u64 = view.remaining_ms,
         /// The time since its last keep-alive. Missing until the first one after this server's start.
         last_heard_ms?: Option<u64> = view.last_heard_ms,
         /// The first ten locks that it holds.
-        locks: Vec<String> = texts(&view.locks),
+        locks: Vec<String> = to_strings(&view.locks),
         /// The first ten tickets with which it waits.
-        tickets: Vec<String> = texts(&view.tickets),
+        tickets: Vec<String> = to_strings(&view.tickets),
     }
 
     /// A page of sessions.
     struct SessionsBody<'a> of(page: &'a SessionPage, cursors: &Cursors) {
         sessions: Vec<SessionBody<'a>> = page.sessions.iter().map(SessionBody::of).collect(),
         /// The cursor of the next page, if there is one.
-        cursor?: Option<String> = cursors.next(&page.sessions, page.more, |it| it.session.to_hex()),
+        cursor?: Option<String> = cursors.next_cursor(&page.sessions, page.more, |it| it.session.to_hex()),
     }
 }
 
 /// A grant of a session, whose token is never bound to a key.
-fn with_token<'a>(context: &Context, (grant, &token): (&'a Grant, &Token)) -> GrantBody<'a> {
+fn session_grant_body<'a>(
+    context: &Context,
+    (grant, &token): (&'a Grant, &Token),
+) -> GrantBody<'a> {
     let (fence, key) = (grant.fence, None);
     let body = GrantBody::of(grant, &TokenText { fence, token, key });
-    body.at(location(context, grant))
+    body.with_location(grant_location(context, grant))
 }
 
 /// Lists the sessions.
 pub(crate) async fn list(context: Context, fields: Box<ListSessions>) -> HandlerResult {
     let is_stale = fields.stale.unwrap_or_default();
     let cursors = context.cursors();
-    let after = cursors.read(fields.cursor.as_deref(), SessionId::from_hex)?;
+    let after = cursors.decode(fields.cursor.as_deref(), SessionId::from_hex)?;
     let query = Query::Sessions(SessionQuery {
         prefix: fields.prefix.map_or_else(Bytes::new, Bytes::from),
         selector: fields.selector,
         after: after.unwrap_or_default(),
         limit: fields.limit.unwrap_or(PAGE_DEFAULT),
     });
-    match context.read(query.ask(is_stale)).await? {
+    match context.query_node(query.ask(is_stale)).await? {
         Reply::Sessions { page, slot } => {
             let body = SessionsBody::of(&page, cursors);
-            Ok(labelled(ok(slot, &body), is_stale))
+            Ok(mark_if_stale(ok_at_slot(slot, &body), is_stale))
         }
-        reply => Err(unexpected(reply)),
+        reply => Err(reply_to_problem(reply)),
     }
 }
 
 pub(crate) async fn open(context: Context, fields: Box<OpenSession>) -> HandlerResult {
     let ttl_ms = match fields.ttl {
         None => TTL_MS_DEFAULT,
-        Some(TtlParam::For(ttl)) => ttl.ms(),
+        Some(TtlParam::For(ttl)) => ttl.as_ms(),
         Some(TtlParam::Static | TtlParam::Connected) => {
             let detail = "a session needs a ttl, which keep-alives renew";
             return Err(Problem::bad_value("ttl", detail));
@@ -155,58 +160,63 @@ pub(crate) async fn open(context: Context, fields: Box<OpenSession>) -> HandlerR
         // Over HTTP there is no connection on which the session could depend.
         grace_ms: None,
     };
-    let mut call = context.call(context.keyed()?, ask)?;
-    match heard(&mut call).await? {
+    let mut call = context.start_call(context.idempotency_identity()?, ask)?;
+    match next_answer_with_secret(&mut call).await? {
         (Answer::SessionOpened { session, ttl_ms }, Some(secret), _, slot) => {
             let mut warnings = Vec::new();
-            if let Some(Err(why)) = pairs(&identifier) {
+            if let Some(Err(why)) = parse_pairs(&identifier) {
                 warnings.push(format!("`identifier` is plain text, not pairs: {why}"));
             }
-            let identifier = canonical(&identifier);
+            let identifier = canonicalize(&identifier);
             let body = OpenedBody::of(session, secret, ttl_ms, &identifier, warnings);
-            Ok(ok(slot, &body))
+            Ok(ok_at_slot(slot, &body))
         }
-        (answer, .., slot) => Err(refused(answer, slot)),
+        (answer, .., slot) => Err(answer_to_problem(answer, slot)),
     }
 }
 
 /// Shows a session to its client.
 pub(crate) async fn show(context: Context, fields: Box<ShowSession>) -> HandlerResult {
-    let session = context.proved_session(fields.session).await?;
+    let session = context.verified_session(fields.session).await?;
     let cursors = context.cursors();
     let fence = |text: &str| text.parse().map(Fence::new).ok();
-    let after = cursors.read(fields.cursor.as_deref(), fence)?;
+    let after = cursors.decode(fields.cursor.as_deref(), fence)?;
     let query = Query::SessionContents {
         session,
         after: after.unwrap_or_default(),
     };
-    match context.read(query.ask(false)).await? {
+    match context.query_node(query.ask(false)).await? {
         Reply::SessionContents {
             contents,
             tokens,
             slot,
         } => {
-            let contents = contents.map_err(|why| Problem::refused(why, None, slot))?;
-            Ok(ok(slot, &BelongingsBody::of(&contents, &tokens, &context)))
+            let contents = contents.map_err(|why| Problem::from_refusal(why, None, slot))?;
+            Ok(ok_at_slot(
+                slot,
+                &BelongingsBody::of(&contents, &tokens, &context),
+            ))
         }
-        reply => Err(unexpected(reply)),
+        reply => Err(reply_to_problem(reply)),
     }
 }
 
 /// Closes a session and ends its grants.
 pub(crate) async fn close(context: Context, fields: Box<InSession>) -> HandlerResult {
-    let session = context.proved_session(fields.session).await?;
+    let session = context.verified_session(fields.session).await?;
     let ask = ClientRequest::CloseSession { session };
-    let decided = context.decide(context.keyed()?, ask).await?;
+    let decided = context
+        .submit_change(context.idempotency_identity()?, ask)
+        .await?;
     respond!(decided, Answer::SessionClosed { session } => ClosedBody::of(session))
 }
 
 pub(crate) async fn keep_alive(context: Context, fields: Box<InSession>) -> HandlerResult {
     // As a renewal, a keep-alive is never answered from a stored result (rule 15).
-    context.keyed()?;
-    let session = context.proved_session(fields.session).await?;
+    context.idempotency_identity()?;
+    let session = context.verified_session(fields.session).await?;
     let ask = ClientRequest::KeepAlive { session };
-    let decided = context.decide(RetryIdentity::None, ask).await?;
+    let decided = context.submit_change(RetryIdentity::None, ask).await?;
     respond!(decided, Answer::KeptAlive { ttl_ms, taken, .. } =>
         KeptBody::of(session, ttl_ms, &taken))
 }

@@ -1,7 +1,7 @@
 //! A backup of the cluster's state.
 
-use crate::context::{Context, unexpected};
-use crate::response::document::of_kind;
+use crate::context::{Context, reply_to_problem};
+use crate::response::document::typed_response;
 use crate::response::problem::{HandlerResult, Problem};
 use crate::transport::body::Body;
 use bytes::Bytes;
@@ -21,32 +21,35 @@ use tenure_rt::clock;
 pub(crate) const BINARY: &str = "application/octet-stream";
 /// How much of the file is read at once. The thread serves no other request meanwhile, which takes
 /// microseconds for a snapshot that was just written.
-const PIECE_BYTES: u64 = 64 << 10;
+const CHUNK_BYTES: u64 = 64 << 10;
 
-pub(crate) async fn save(context: Context, _: Box<()>) -> HandlerResult {
+pub(crate) async fn download_backup(context: Context, _: Box<()>) -> HandlerResult {
     // Before the request, so that the backup has all that was answered until then.
     let taken = clock::since_1970();
-    let id = match context.read(ClientRequest::Read(Query::Snapshot)).await? {
+    let id = match context
+        .query_node(ClientRequest::Read(Query::Snapshot))
+        .await?
+    {
         Reply::Snapshot { id } => id,
-        reply => return Err(unexpected(reply)),
+        reply => return Err(reply_to_problem(reply)),
     };
-    let keyring = context.state().keyring.now();
+    let keyring = context.state().keyring.current();
     let header = BackupHeader {
         cluster: context.config().cluster(),
         id,
         taken,
         token_key: keyring
             .signer()
-            .map(|signer| KeyFingerprint::of(signer.key_id())),
+            .map(|signer| KeyFingerprint::from_key_id(signer.key_id())),
         undecided: 0,
     };
     let path = (context.state().snapshot_path)(id);
     let backup = BackupBody::open(&header, &path).map_err(|error| {
         tracing::warn!(path = %path.display(), %error, "a snapshot can't be opened for a backup");
-        Problem::failed(&Failure::Busy)
+        Problem::from_failure(&Failure::Busy)
     })?;
     let (kind, body) = (HeaderValue::from_static(BINARY), Body::new(backup));
-    Ok(of_kind(StatusCode::OK, kind, Some(id.slot), body))
+    Ok(typed_response(StatusCode::OK, kind, Some(id.slot), body))
 }
 
 /// The header and the snapshot's file. An open file stays readable when a newer one replaces it.
@@ -64,8 +67,8 @@ impl BackupBody {
         })
     }
 
-    fn next_piece(&mut self) -> io::Result<Frame<Bytes>> {
-        let bytes = self.left.min(PIECE_BYTES);
+    fn next_chunk(&mut self) -> io::Result<Frame<Bytes>> {
+        let bytes = self.left.min(CHUNK_BYTES);
         let mut piece = vec![0; bytes as usize];
         self.content.read_exact(&mut piece)?;
         self.left -= bytes;
@@ -81,7 +84,7 @@ impl HttpBody for BackupBody {
         mut self: Pin<&mut Self>,
         _: &mut task::Context<'_>,
     ) -> Poll<Option<io::Result<Frame<Bytes>>>> {
-        Poll::Ready((self.left > 0).then(|| self.next_piece()))
+        Poll::Ready((self.left > 0).then(|| self.next_chunk()))
     }
 
     fn size_hint(&self) -> SizeHint {

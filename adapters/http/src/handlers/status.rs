@@ -1,11 +1,11 @@
 //! The status of each server, as that server reports it. These are the numbers of the metrics, for
 //! people and their tools.
 
-use crate::client::{HttpRequest as Asked, ask_at};
+use crate::client::{HttpRequest as Asked, send_to_host};
 use crate::context::{AppState, Context};
-use crate::handlers::config::change::hash;
-use crate::handlers::config::role;
-use crate::response::document::{documents, plain};
+use crate::handlers::config::change::format_config_hash;
+use crate::handlers::config::role_name;
+use crate::response::document::{documents, ok_without_slot};
 use crate::response::problem::{HandlerResult, Problem};
 use crate::state::keyring::Keyring;
 use prometheus::proto::{Metric, MetricFamily};
@@ -22,7 +22,7 @@ use tenure_rt::net::Dialer;
 use tenure_rt::spawn;
 
 /// How long a server may take to report its status.
-const PATIENCE: Duration = Duration::from_secs(1);
+const TIMEOUT: Duration = Duration::from_secs(1);
 
 documents! {
     /// The status of a server. One of another version may report fewer fields.
@@ -43,7 +43,7 @@ documents! {
         /// The ID of its cluster.
         cluster?: Option<String> = Some(config.cluster().to_string()),
         /// The level of the rules that the cluster uses. Absent until the server has applied an entry.
-        level?: Option<u64> = Some(numbers.whole("tenure_level")).filter(|level| *level > 0),
+        level?: Option<u64> = Some(numbers.integer_value("tenure_level")).filter(|level| *level > 0),
         /// The highest level that its program knows.
         program_level?: Option<u16> = Some(Level::LATEST.get()),
         state: String = String::from(match leader {
@@ -54,40 +54,40 @@ documents! {
         leader: Option<u64> = leader.map(NodeId::get),
         /// Why it grants no new locks, if that is so although there is a leader.
         refuses?: Option<String> = refuses.map(|problem| problem.detail().to_owned()),
-        uptime_ms: u64 = millis(state.metrics.age()),
+        uptime_ms: u64 = millis(state.metrics.uptime()),
         /// Its own clock, since 1970.
         clock_ms: u64 = millis(clock::since_1970()),
-        change: u64 = config.shared().mark().change.get(),
-        hash: String = hash(config.shared().mark()),
+        change: u64 = config.shared().version().change.get(),
+        hash: String = format_config_hash(config.shared().version()),
         epoch: u64 = config.shared().epoch().get(),
-        decided: u64 = numbers.whole("tenure_log_decided_slot"),
-        applied: u64 = numbers.whole("tenure_log_applied_slot"),
-        elections_won: u64 = numbers.whole("tenure_elections_won_total"),
-        locks: u64 = numbers.whole("tenure_locks"),
-        grants: u64 = numbers.whole("tenure_grants"),
-        tickets: u64 = numbers.whole("tenure_tickets"),
-        sessions: u64 = numbers.whole("tenure_sessions"),
+        decided: u64 = numbers.integer_value("tenure_log_decided_slot"),
+        applied: u64 = numbers.integer_value("tenure_log_applied_slot"),
+        elections_won: u64 = numbers.integer_value("tenure_elections_won_total"),
+        locks: u64 = numbers.integer_value("tenure_locks"),
+        grants: u64 = numbers.integer_value("tenure_grants"),
+        tickets: u64 = numbers.integer_value("tenure_tickets"),
+        sessions: u64 = numbers.integer_value("tenure_sessions"),
         /// How many events of locks there were since the server started.
-        lock_changes: u64 = numbers.whole("tenure_lock_changes_total"),
-        syncs: u64 = numbers.syncs().0,
+        lock_changes: u64 = numbers.integer_value("tenure_lock_changes_total"),
+        syncs: u64 = numbers.sync_count_and_mean().0,
         /// The average duration of a sync since the server started.
-        sync_ms: f64 = numbers.syncs().1,
+        sync_ms: f64 = numbers.sync_count_and_mean().1,
         /// The median duration of the last 15 syncs.
-        recent_sync_ms: f64 = numbers.of_one("tenure_log_sync_recent_seconds") * 1000.0,
+        recent_sync_ms: f64 = numbers.first_value("tenure_log_sync_recent_seconds") * 1000.0,
         /// The longest time for which it answered nothing, in the last one to two minutes.
-        longest_round_ms?: Option<f64> = Some(numbers.of_one("tenure_round_longest_seconds") * 1000.0),
+        longest_round_ms?: Option<f64> = Some(numbers.first_value("tenure_round_longest_seconds") * 1000.0),
         disk: DiskBody = DiskBody::of(numbers),
         /// The ID of its token key. Servers with the same key have the same ID.
-        token_key: String = keyring.name(),
+        token_key: String = keyring.key_ids(),
         /// The last step of a rotation of the token key. `added`: the new key is accepted. `swapped`: the
         /// new key signs. Present only during a rotation.
-        rotation?: Option<String> = keyring.rotation().map(str::to_owned),
+        rotation?: Option<String> = keyring.rotation_step().map(str::to_owned),
         /// The number of grants and sessions that may have tokens of the old token key. Present only
         /// during a rotation, when all servers sign with the new key.
         older_tokens?: Option<usize> = keyring.older,
         /// How long the operator's certificate for this server is still valid. Present only if it is to be
         /// renewed.
-        certificate_remaining_ms?: Option<u64> = state.given.ends_soon().map(millis),
+        certificate_remaining_ms?: Option<u64> = state.given.time_left_if_expiring().map(millis),
         /// The maximum number of HTTP connections. For native clients it is the same.
         connections_max: u64 = state.places_max as u64,
         faults: FaultsBody = FaultsBody::of(numbers),
@@ -97,19 +97,19 @@ documents! {
     #[derive(Clone, Debug, Default, Deserialize)]
     #[serde(default)]
     struct FaultsBody of(numbers: &MetricValues) {
-        clock: u64 = numbers.of_label("tenure_faults_total", "clock"),
-        lost_data: u64 = numbers.of_label("tenure_faults_total", "lost_data"),
-        snapshot: u64 = numbers.of_label("tenure_faults_total", "snapshot"),
+        clock: u64 = numbers.labeled_value("tenure_faults_total", "clock"),
+        lost_data: u64 = numbers.labeled_value("tenure_faults_total", "lost_data"),
+        snapshot: u64 = numbers.labeled_value("tenure_faults_total", "snapshot"),
     }
 
     /// The usage of its disk.
     #[derive(Clone, Debug, Default, Deserialize)]
     #[serde(default)]
     struct DiskBody of(numbers: &MetricValues) {
-        log_bytes: u64 = numbers.of_label("tenure_disk_used_bytes", "log"),
-        snapshots_bytes: u64 = numbers.of_label("tenure_disk_used_bytes", "snapshots"),
-        free_bytes: u64 = numbers.whole("tenure_disk_free_bytes"),
-        full: bool = numbers.whole("tenure_disk_full") == 1,
+        log_bytes: u64 = numbers.labeled_value("tenure_disk_used_bytes", "log"),
+        snapshots_bytes: u64 = numbers.labeled_value("tenure_disk_used_bytes", "snapshots"),
+        free_bytes: u64 = numbers.integer_value("tenure_disk_free_bytes"),
+        full: bool = numbers.integer_value("tenure_disk_full") == 1,
     }
 
     /// The status of each server.
@@ -122,35 +122,33 @@ documents! {
         id: u64 = member.node.get(),
         http: String = member.http,
         location: String = member.location,
-        role: &'static str = role(member.role),
+        role: &'static str = role_name(member.role),
         status?: Option<StatusBody> = answer.as_ref().ok().cloned(),
         /// Why there is no status.
         error?: Option<String> = answer.err(),
     }
 }
 
-/// The status of this server.
-pub(crate) async fn one(context: Context, _: Box<()>) -> HandlerResult {
-    context.sees_everything().await?;
-    Ok(plain(&status(&context).await))
+pub(crate) async fn show_local(context: Context, _: Box<()>) -> HandlerResult {
+    context.require_global_view().await?;
+    Ok(ok_without_slot(&local_status(&context).await))
 }
 
-/// The status of all servers.
-pub(crate) async fn all(context: Context, _: Box<()>) -> HandlerResult {
-    context.sees_everything().await?;
+pub(crate) async fn show_all(context: Context, _: Box<()>) -> HandlerResult {
+    context.require_global_view().await?;
     let asked = context.clone();
-    let ask = async { to_raw_value(&ask_all(asked).await).expect("a status is always JSON") };
-    let servers = context.state().survey.result(ask).await;
-    let servers = servers.ok_or_else(|| Problem::failed(&Failure::NoQuorum))?;
-    Ok(plain(&&*servers))
+    let ask = async { to_raw_value(&fetch_all(asked).await).expect("a status is always JSON") };
+    let servers = context.state().survey.get_or_fetch(ask).await;
+    let servers = servers.ok_or_else(|| Problem::from_failure(&Failure::NoQuorum))?;
+    Ok(ok_without_slot(&&*servers))
 }
 
 /// Asks all servers at the same time, so this takes as long as the slowest one.
-async fn ask_all(context: Context) -> ServersBody {
+async fn fetch_all(context: Context) -> ServersBody {
     let config = context.config();
     let members = config.members().iter().cloned();
     let asked: Vec<_> = members
-        .map(|member| spawn(ask(context.clone(), member)))
+        .map(|member| spawn(fetch_member_status(context.clone(), member)))
         .collect();
     let mut servers = Vec::with_capacity(asked.len());
     for server in asked {
@@ -159,11 +157,11 @@ async fn ask_all(context: Context) -> ServersBody {
     ServersBody { servers }
 }
 
-async fn ask(context: Context, member: Member) -> ServerBody {
+async fn fetch_member_status(context: Context, member: Member) -> ServerBody {
     let answer = if member.node == context.config().me() {
-        Ok(status(&context).await)
+        Ok(local_status(&context).await)
     } else {
-        ask_other(&context.state().dialer, &member.http, context.trace()).await
+        fetch_remote_status(&context.state().dialer, &member.http, context.trace_id()).await
     };
     let own = context.config().cluster().to_string();
     let answer = answer.and_then(|status| match &status.cluster {
@@ -176,12 +174,16 @@ async fn ask(context: Context, member: Member) -> ServerBody {
     ServerBody::of(member, answer)
 }
 
-async fn ask_other(dialer: &Dialer, http: &str, trace: TraceId) -> Result<StatusBody, String> {
+async fn fetch_remote_status(
+    dialer: &Dialer,
+    http: &str,
+    trace: TraceId,
+) -> Result<StatusBody, String> {
     let ask = Asked {
         traceparent: Some(&trace.to_traceparent()),
         ..Asked::get("/v1/server")
     };
-    let asked = clock::timeout(PATIENCE, ask_at(dialer, http, &ask)).await;
+    let asked = clock::timeout(TIMEOUT, send_to_host(dialer, http, &ask)).await;
     match asked {
         Some(Ok((200, body))) => serde_json::from_value(body).map_err(|error| error.to_string()),
         Some(Ok((status, problem))) => {
@@ -195,22 +197,23 @@ async fn ask_other(dialer: &Dialer, http: &str, trace: TraceId) -> Result<Status
 
 /// The status of this server. It is available even if the node does not answer; then it names no
 /// leader.
-async fn status(context: &Context) -> StatusBody {
-    let context = &context.itself();
+async fn local_status(context: &Context) -> StatusBody {
+    let context = &context.for_internal_query();
     let (state, config) = (context.state(), context.config());
-    let leader = match clock::timeout(PATIENCE / 2, context.read(ClientRequest::Servers)).await {
+    let leader = match clock::timeout(TIMEOUT / 2, context.query_node(ClientRequest::Servers)).await
+    {
         Some(Ok(Reply::Servers { leader, .. })) => leader,
         _ => None,
     };
     let refuses = match leader {
         Some(_) if config.takes_clients() => {
-            let refused = clock::timeout(PATIENCE / 4, context.refuses_locks());
+            let refused = clock::timeout(TIMEOUT / 4, context.probe_lock_refusal());
             refused.await.flatten()
         }
         _ => None,
     };
     let numbers = MetricValues(state.metrics.registry.gather());
-    let keyring = state.keyring.now();
+    let keyring = state.keyring.current();
     StatusBody::of(state, &config, &keyring, &numbers, leader, refuses)
 }
 
@@ -223,21 +226,24 @@ impl MetricValues {
         family.map_or(&[], MetricFamily::get_metric)
     }
 
-    fn of_one(&self, name: &str) -> f64 {
-        self.series(name).first().map_or(0.0, value)
+    fn first_value(&self, name: &str) -> f64 {
+        self.series(name).first().map_or(0.0, metric_value)
     }
 
-    fn whole(&self, name: &str) -> u64 {
-        self.of_one(name) as u64
+    fn integer_value(&self, name: &str) -> u64 {
+        self.first_value(name) as u64
     }
 
-    fn of_label(&self, name: &str, label: &str) -> u64 {
+    fn labeled_value(&self, name: &str, label: &str) -> u64 {
         let is_it = |series: &&Metric| series.get_label().iter().any(|pair| pair.value() == label);
-        self.series(name).iter().find(is_it).map_or(0.0, value) as u64
+        self.series(name)
+            .iter()
+            .find(is_it)
+            .map_or(0.0, metric_value) as u64
     }
 
     /// The number of syncs, and their average duration in milliseconds.
-    fn syncs(&self) -> (u64, f64) {
+    fn sync_count_and_mean(&self) -> (u64, f64) {
         let series = self.series("tenure_log_sync_duration_seconds").first();
         series.map_or((0, 0.0), |series| {
             let times = series.get_histogram();
@@ -248,6 +254,6 @@ impl MetricValues {
 }
 
 /// The value of a gauge or a counter. The other one is zero.
-fn value(series: &Metric) -> f64 {
+fn metric_value(series: &Metric) -> f64 {
     series.get_gauge().get_value() + series.get_counter().get_value()
 }

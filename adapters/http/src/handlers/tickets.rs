@@ -1,11 +1,13 @@
 //! Waiting claims: list them, show their positions, and cancel them.
 
-use crate::context::{Context, respond, unexpected};
+use crate::context::{Context, reply_to_problem, respond};
 use crate::handlers::lock_bodies::WaiterBody;
-use crate::handlers::retry_identity::has_number;
+use crate::handlers::retry_identity::require_sequence_number;
 use crate::request::cursor::{Cursors, PAGE_DEFAULT};
 use crate::request::params::requests;
-use crate::response::document::{documents, fence_of, labelled, lossy, ok, ticket_of};
+use crate::response::document::{
+    claim_fence, claim_ticket, documents, mark_if_stale, ok_at_slot, utf8_lossy,
+};
 use crate::response::problem::{HandlerResult, Problem};
 use bytes::Bytes;
 use std::borrow::Cow;
@@ -79,12 +81,12 @@ documents! {
     /// A client that blocks a waiting claim.
     struct InTheWayBody<'a> of(view: &'a BlockerView) {
         lock: String = view.key.to_string(),
-        holder: Cow<'a, str> = lossy(&view.holder),
+        holder: Cow<'a, str> = utf8_lossy(&view.holder),
         session?: Option<String> = view.session.map(SessionId::to_hex),
         /// The fence of its grant, if it holds the lock.
-        fence?: Option<u64> = fence_of(view.claim),
+        fence?: Option<u64> = claim_fence(view.claim),
         /// Its ticket, if it does not hold the lock but is ahead in the queue.
-        ticket?: Option<String> = ticket_of(view.claim),
+        ticket?: Option<String> = claim_ticket(view.claim),
     }
 
     /// A page of waiting claims.
@@ -92,7 +94,7 @@ documents! {
         tickets: Vec<BlockedBody<'a>> = page.claims.iter().map(BlockedBody::of).collect(),
         /// The cursor of the next page, if there is one.
         cursor?: Option<String> =
-            cursors.next(&page.claims, page.more, |it| it.claim.waiter.ticket),
+            cursors.next_cursor(&page.claims, page.more, |it| it.claim.waiter.ticket),
     }
 }
 
@@ -101,7 +103,7 @@ pub(crate) async fn list(context: Context, fields: Box<Tickets>) -> HandlerResul
     let is_stale = fields.stale.unwrap_or_default();
     let number = |text: &str| text.parse().map(TicketId::new).ok();
     let cursors = context.cursors();
-    let after = cursors.read(fields.cursor.as_deref(), number)?;
+    let after = cursors.decode(fields.cursor.as_deref(), number)?;
     let prefix = fields.prefix.as_deref();
     let query = Query::Waiting(TicketQuery {
         prefix: prefix.map_or_else(Bytes::new, path_prefix),
@@ -109,19 +111,19 @@ pub(crate) async fn list(context: Context, fields: Box<Tickets>) -> HandlerResul
         after: after.unwrap_or_default(),
         limit: fields.limit.unwrap_or(PAGE_DEFAULT),
     });
-    match context.read(query.ask(is_stale)).await? {
+    match context.query_node(query.ask(is_stale)).await? {
         Reply::Waiting { page, slot } => {
             let body = TicketsBody::of(&page, cursors);
-            Ok(labelled(ok(slot, &body), is_stale))
+            Ok(mark_if_stale(ok_at_slot(slot, &body), is_stale))
         }
-        reply => Err(unexpected(reply)),
+        reply => Err(reply_to_problem(reply)),
     }
 }
 
 /// Shows the position of a claim, or waits until it changes.
 pub(crate) async fn show(context: Context, fields: Box<Place>) -> HandlerResult {
-    let ticket = ticket_in(&context)?;
-    let wait_ms = fields.wait.map(ParsedDuration::ms);
+    let ticket = ticket_in_path(&context)?;
+    let wait_ms = fields.wait.map(ParsedDuration::as_ms);
     let ask = match wait_ms {
         None if fields.position.is_some() => {
             let detail = "`position` needs `wait`: how long to wait for another position";
@@ -137,37 +139,47 @@ pub(crate) async fn show(context: Context, fields: Box<Place>) -> HandlerResult 
     // Only this server answers a request that waits.
     let mut is_stale = matches!(ask, ClientRequest::Stale(_) | ClientRequest::Watch(_));
     let waits = matches!(ask, ClientRequest::Watch(_));
-    let mut heard = context.read(ask).await;
-    if waits && heard.as_ref().is_err_and(|it| it.is(codes::NO_QUORUM)) {
+    let mut heard = context.query_node(ask).await;
+    if waits
+        && heard
+            .as_ref()
+            .is_err_and(|it| it.has_code(codes::NO_QUORUM))
+    {
         // This server may only not know the ticket yet. Then the log does.
         is_stale = false;
-        heard = context.read(Query::Position { ticket }.ask(false)).await;
+        heard = context
+            .query_node(Query::Position { ticket }.ask(false))
+            .await;
     }
     match heard? {
         Reply::Position { place, slot, .. } => {
-            let place = place.ok_or_else(|| Problem::refused(Refusal::NoSuchTicket, None, slot))?;
-            Ok(labelled(ok(slot, &PlaceBody::of(&place)), is_stale))
+            let place =
+                place.ok_or_else(|| Problem::from_refusal(Refusal::NoSuchTicket, None, slot))?;
+            Ok(mark_if_stale(
+                ok_at_slot(slot, &PlaceBody::of(&place)),
+                is_stale,
+            ))
         }
-        reply => Err(unexpected(reply)),
+        reply => Err(reply_to_problem(reply)),
     }
 }
 
 /// Cancels a claim.
 pub(crate) async fn cancel(context: Context, fields: Box<CancelParams>) -> HandlerResult {
-    let ticket = ticket_in(&context)?;
+    let ticket = ticket_in_path(&context)?;
     let numbered = (fields.session, fields.seq, fields.done_through);
-    let client = context.caller(numbered).await?;
+    let client = context.retry_identity(numbered).await?;
     if fields.session.is_some() {
-        has_number(client)?;
+        require_sequence_number(client)?;
     }
     let decided = context
-        .decide(client, ClientRequest::Cancel { ticket })
+        .submit_change(client, ClientRequest::Cancel { ticket })
         .await?;
     respond!(decided, Answer::Cancelled { ticket } => CancelledBody::of(ticket))
 }
 
-fn ticket_in(context: &Context) -> Result<TicketId, Problem> {
-    let ticket = context.name()?.parse().ok().map(TicketId::new);
+fn ticket_in_path(context: &Context) -> Result<TicketId, Problem> {
+    let ticket = context.path_name()?.parse().ok().map(TicketId::new);
     let detail = "expected the `ticket` of a waiting claim: a number";
     ticket.ok_or_else(|| Problem::bad_value("ticket", detail))
 }

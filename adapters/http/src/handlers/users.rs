@@ -1,11 +1,11 @@
 //! Users, their API keys and their rights.
 
-use crate::context::{Context, unexpected};
-use crate::handlers::config::change::{hash, marked};
+use crate::context::{Context, reply_to_problem};
+use crate::handlers::config::change::{format_config_hash, versioned_response};
 use crate::request::credentials::KEY_PREFIX;
 use crate::request::keys::to_hex;
 use crate::request::params::{ChangeParams, Inspect, requests};
-use crate::response::document::{documents, labelled, ok};
+use crate::response::document::{documents, mark_if_stale, ok_at_slot};
 use crate::response::problem::{HandlerResult, Problem, refuse_if};
 use crate::state::keyring::Keyring;
 use std::collections::{BTreeMap, BTreeSet};
@@ -20,7 +20,7 @@ use tenure_core::config::{
 };
 use tenure_core::node::input::ClientRequest;
 use tenure_core::node::output::{Failure, Reply};
-use tenure_core::protocol::key::{locks_named, locks_text};
+use tenure_core::protocol::key::{format_pattern, parse_pattern};
 use tenure_rt::clock::millis;
 use tenure_rt::tls::PinnedCertificate;
 
@@ -39,7 +39,7 @@ documents! {
         /// How requests are handled that no rule allows. `on`: they are refused. `warn`: they are done,
         /// and logged. `off`: they are done.
         rights: &'static str = shared.rights().enforcement().name(),
-        users: Vec<UserBody<'a>> = users_of(shared, now, signer),
+        users: Vec<UserBody<'a>> = user_bodies(shared, now, signer),
     }
 
     /// A user. A name with `*` at the end stands for all users whose names begin like this.
@@ -66,7 +66,7 @@ documents! {
         verb: &'static str = right.verb.name(),
         /// The locks. `*` at the end stands for the rest of a name, and `{_queue="deploys", *}` for all
         /// locks with these pairs.
-        locks: String = locks_text(&right.locks),
+        locks: String = format_pattern(&right.locks),
         /// The zone of the locks. `*` stands for all zones.
         zone: &'a str =
             right.zone.and_then(|id| shared.zones().get(&id)).map_or("*", |zone| &zone.name),
@@ -92,7 +92,7 @@ documents! {
         old: bool,
     ) {
         change: u64 = mark.change.get(),
-        hash: String = hash(mark),
+        hash: String = format_config_hash(mark),
         user: String,
         /// The API key. It is shown only once, since the cluster stores only its hash.
         api_key?: Option<String>,
@@ -112,9 +112,11 @@ documents! {
 }
 
 /// The users that have an API key or a rule, sorted by name.
-fn users_of<'a>(shared: &'a SharedConfig, now: ClusterTime, signer: &str) -> Vec<UserBody<'a>> {
+fn user_bodies<'a>(shared: &'a SharedConfig, now: ClusterTime, signer: &str) -> Vec<UserBody<'a>> {
     let ending = shared.rights().keys_in_use(now).into_iter();
-    let ending = ending.filter(|key| key.ends_soon(now)).map(|key| key.hash);
+    let ending = ending
+        .filter(|key| key.is_expiring_soon(now))
+        .map(|key| key.hash);
     let ending: BTreeSet<KeyHash> = ending.collect();
     let mut users = BTreeMap::new();
     for key in shared.rights().keys() {
@@ -133,19 +135,25 @@ fn users_of<'a>(shared: &'a SharedConfig, now: ClusterTime, signer: &str) -> Vec
 pub(crate) async fn list(context: Context, fields: Box<Inspect>) -> HandlerResult {
     let is_stale = fields.stale.unwrap_or_default();
     let (shared, slot, now) = context.read_config(is_stale).await?;
-    let signer = context.state().keyring.now().signer;
+    let signer = context.state().keyring.current().signer;
     let body = UsersBody::of(&shared, now, &signer);
-    Ok(labelled(marked(shared.mark(), slot, &body), is_stale))
+    Ok(mark_if_stale(
+        versioned_response(shared.version(), slot, &body),
+        is_stale,
+    ))
 }
 
 /// Shows the user that sends the request.
-pub(crate) async fn me(context: Context, _: Box<()>) -> HandlerResult {
-    match context.read(ClientRequest::Me).await? {
+pub(crate) async fn show_current_user(context: Context, _: Box<()>) -> HandlerResult {
+    match context.query_node(ClientRequest::Me).await? {
         Reply::Me { user, rights, slot } => {
             let config = context.config();
-            Ok(ok(slot, &MeBody::of(config.shared(), user, &rights)))
+            Ok(ok_at_slot(
+                slot,
+                &MeBody::of(config.shared(), user, &rights),
+            ))
         }
-        reply => Err(unexpected(reply)),
+        reply => Err(reply_to_problem(reply)),
     }
 }
 
@@ -163,9 +171,9 @@ pub(crate) async fn add(context: Context, fields: Box<NewUser>) -> HandlerResult
             );
             return Err(Problem::bad_value("user", detail));
         }
-        let right = right.map(|right| right_of(shared, &right, zone.as_deref(), limits));
+        let right = right.map(|right| parse_right(shared, &right, zone.as_deref(), limits));
         let right = right.transpose()?;
-        Ok(right.map(|right| limited_as_before(shared, user, right, limits)))
+        Ok(right.map(|right| inherit_quotas(shared, user, right, limits)))
     };
     let key = NewKeyParams {
         key_ttl: fields.key_ttl,
@@ -173,32 +181,32 @@ pub(crate) async fn add(context: Context, fields: Box<NewUser>) -> HandlerResult
         certificate: fields.certificate,
         by: fields.by,
     };
-    give(context, user, key, new).await
+    issue_credential(context, user, key, new).await
 }
 
 /// Gives a user another API key.
-pub(crate) async fn give_key(context: Context, fields: Box<NewKeyParams>) -> HandlerResult {
-    let user = context.name()?;
-    let known = |shared: &SharedConfig, user: &str| is_known(shared, user).map(|()| None);
-    give(context, user, *fields, known).await
+pub(crate) async fn add_api_key(context: Context, fields: Box<NewKeyParams>) -> HandlerResult {
+    let user = context.path_name()?;
+    let known = |shared: &SharedConfig, user: &str| require_known_user(shared, user).map(|()| None);
+    issue_credential(context, user, *fields, known).await
 }
 
 /// Removes the API keys of a user, and the rules for exactly this name.
 pub(crate) async fn remove(context: Context, fields: Box<ChangeParams>) -> HandlerResult {
-    let user = context.name()?;
+    let user = context.path_name()?;
     let remove = |shared: &SharedConfig| {
-        is_known(shared, &user)?;
+        require_known_user(shared, &user)?;
         Ok(Change::RemoveUser(user))
     };
-    context.configure(fields.by, remove).await
+    context.change_and_respond(fields.by, remove).await
 }
 
 /// Gives a user a right. Limits that the request does not name stay as they are.
 pub(crate) async fn allow(context: Context, fields: Box<GivenRight>) -> HandlerResult {
-    let user = context.name()?;
+    let user = context.path_name()?;
     let limits = [fields.max_locks, fields.rate];
     let allow = |shared: &SharedConfig, right: Right| {
-        let right = limited_as_before(shared, &user, right, limits);
+        let right = inherit_quotas(shared, &user, right, limits);
         Change::Allow(Rule { user, right })
     };
     change_right(context, fields, allow).await
@@ -206,7 +214,7 @@ pub(crate) async fn allow(context: Context, fields: Box<GivenRight>) -> HandlerR
 
 /// A right that a user gets, with the limits that it has already and that the request does not
 /// name.
-fn limited_as_before(
+fn inherit_quotas(
     shared: &SharedConfig,
     user: &str,
     right: Right,
@@ -214,7 +222,7 @@ fn limited_as_before(
 ) -> Right {
     let user = user.into();
     let mut rule = Rule { user, right };
-    if let Some(known) = shared.rights().rule_like(&rule) {
+    if let Some(known) = shared.rights().find_equivalent_rule(&rule) {
         let [is_locks_named, is_rate_named] = named.map(|limit| limit.is_some());
         let (old, new) = (known.right.quota, &mut rule.right.quota);
         new.locks = new.locks.or(old.locks.filter(|_| !is_locks_named));
@@ -224,7 +232,7 @@ fn limited_as_before(
 }
 
 pub(crate) async fn disallow(context: Context, fields: Box<GivenRight>) -> HandlerResult {
-    let user = context.name()?;
+    let user = context.path_name()?;
     let disallow = |_: &SharedConfig, right: Right| Change::Disallow(Rule { user, right });
     change_right(context, fields, disallow).await
 }
@@ -238,13 +246,13 @@ async fn change_right(
     let right = right.ok_or_else(|| Problem::missing("right", RIGHTS))?;
     let (zone, limits) = (fields.zone, [fields.max_locks, fields.rate]);
     let change = |shared: &SharedConfig| {
-        let right = right_of(shared, &right, zone.as_deref(), limits)?;
+        let right = parse_right(shared, &right, zone.as_deref(), limits)?;
         Ok(change(shared, right))
     };
-    context.configure(fields.by, change).await
+    context.change_and_respond(fields.by, change).await
 }
 
-fn is_known(shared: &SharedConfig, user: &str) -> Result<(), Problem> {
+fn require_known_user(shared: &SharedConfig, user: &str) -> Result<(), Problem> {
     let rights = shared.rights();
     let has_key = rights.keys().iter().any(|key| key.user == user);
     let is_known = has_key || rights.rules().iter().any(|rule| rule.user == user);
@@ -259,7 +267,7 @@ const RIGHTS: &str = "expected read, lock or force with the locks, such as `lock
 type UserQuotaFields = [Option<Option<NonZeroU32>>; 2];
 
 /// The right in a request, such as `lock deploy/*` with a `zone` and limits, or `admin`.
-fn right_of(
+fn parse_right(
     shared: &SharedConfig,
     text: &str,
     zone: Option<&str>,
@@ -276,7 +284,7 @@ fn right_of(
         refuse_if(!is_alone, "right", detail)?;
         return Ok(Right::ADMIN);
     }
-    let locks = locks_named(locks.trim());
+    let locks = parse_pattern(locks.trim());
     let locks = locks.map_err(|error| Problem::bad_value("right", error.to_string()))?;
     let zone = match zone {
         Some("*") => None,
@@ -295,19 +303,19 @@ fn right_of(
 }
 
 /// Gives a user a new API key, and the right that `right` returns.
-async fn give(
+async fn issue_credential(
     context: Context,
     user: String,
     fields: NewKeyParams,
     right: impl FnOnce(&SharedConfig, &str) -> Result<Option<Right>, Problem>,
 ) -> HandlerResult {
-    let keyring = context.state().keyring.now();
-    let ttl_ms = fields.key_ttl.map_or(KEY_MS, ParsedDuration::ms);
+    let keyring = context.state().keyring.current();
+    let ttl_ms = fields.key_ttl.map_or(KEY_MS, ParsedDuration::as_ms);
     let (stored, api_key, certificate) = if fields.certificate.unwrap_or_default() {
-        let (stored, pem) = draw_certificate(&keyring, &user, ttl_ms)?;
+        let (stored, pem) = generate_certificate(&keyring, &user, ttl_ms)?;
         (stored, None, Some(pem))
     } else {
-        let api_key = draw_key(&keyring.authority)?;
+        let api_key = generate_api_key(&keyring.authority)?;
         (KeyHash::of(&api_key), Some(api_key), None)
     };
     let change = |shared: &SharedConfig| {
@@ -319,15 +327,15 @@ async fn give(
             user: user.clone(),
         })
     };
-    let (mark, slot) = context.change(fields.by, change).await?;
+    let (mark, slot) = context.change_config(fields.by, change).await?;
     let old = keyring.authority != keyring.signer;
     let body = NewKeyBody::of(mark, user, api_key, certificate, old);
-    Ok(marked(mark, slot, &body))
+    Ok(versioned_response(mark, slot, &body))
 }
 
 /// Creates a client certificate. Returns its stored form, and the file for the client. Like an API
 /// key, the file also proves the servers.
-fn draw_certificate(
+fn generate_certificate(
     keyring: &Keyring,
     user: &str,
     ttl_ms: u64,
@@ -338,18 +346,18 @@ fn draw_certificate(
     let life = Duration::from_millis(ttl_ms.min(API_KEY_MS_MAX));
     let new = PinnedCertificate::new(user, &keyring.authority, life).map_err(|error| {
         tracing::error!(%error, "a user gets no certificate");
-        Problem::failed(&Failure::Busy)
+        Problem::from_failure(&Failure::Busy)
     })?;
     Ok((new.hash, new.pem + &cluster.certificate))
 }
 
 /// Draws an API key. It contains the ID of the cluster, by which a client recognizes the servers for
 /// which it is meant.
-fn draw_key(authority: &str) -> Result<String, Problem> {
+fn generate_api_key(authority: &str) -> Result<String, Problem> {
     let mut secret = [0; 16];
     getrandom::fill(&mut secret).map_err(|error| {
         tracing::error!(%error, "the system has no random numbers for an API key");
-        Problem::failed(&Failure::Busy)
+        Problem::from_failure(&Failure::Busy)
     })?;
     Ok(format!("{KEY_PREFIX}{}_{authority}", to_hex(&secret)))
 }

@@ -1,11 +1,13 @@
 //! Work queues: push and take items, end attempts, and list, retry and drop items.
 
-use crate::context::{Context, decided, refused, respond, unexpected};
+use crate::context::{
+    Context, answer_to_problem, next_answer_with_token, reply_to_problem, respond,
+};
 use crate::handlers::lock_bodies::ItemBody;
 use crate::handlers::locks;
 use crate::request::cursor::Cursors;
 use crate::request::params::{ClaimParams, requests};
-use crate::response::document::{documents, labelled, ok};
+use crate::response::document::{documents, mark_if_stale, ok_at_slot};
 use crate::response::explain;
 use crate::response::problem::{HandlerResult, Problem, refuse_if};
 use std::num::NonZeroU32;
@@ -77,7 +79,7 @@ documents! {
     struct ItemsBody<'a> of(page: &'a RowPage<ItemView>, cursors: &Cursors) {
         items: Vec<ItemBody<'a>> = page.rows.iter().map(ItemBody::of).collect(),
         /// The cursor of the next page, if there is one.
-        cursor?: Option<String> = cursors.after(page, ItemView::cursor),
+        cursor?: Option<String> = cursors.next_row_cursor(page, ItemView::cursor),
     }
 
     /// A work queue with items.
@@ -103,13 +105,13 @@ documents! {
     struct QueuesBody<'a> of(page: &'a RowPage<QueueView>, cursors: &Cursors) {
         queues: Vec<QueueBody<'a>> = page.rows.iter().map(QueueBody::of).collect(),
         /// The cursor of the next page, if there is one.
-        cursor?: Option<String> = cursors.after(page, QueueView::cursor),
+        cursor?: Option<String> = cursors.next_row_cursor(page, QueueView::cursor),
     }
 }
 
 /// Adds an item to a channel, or updates its last one.
 pub(crate) async fn push(context: Context, fields: Box<PushParams>) -> HandlerResult {
-    let channel = Key::channel(queue_in(&context)?.queue(), fields.channel.as_ref());
+    let channel = Key::channel(queue_in_path(&context)?.queue(), fields.channel.as_ref());
     let channel = channel.map_err(|why| Problem::bad_value("channel", why.to_string()))?;
     let has_both = fields.data.is_some() && fields.data_hex.is_some();
     refuse_if(has_both, "data_hex", "give `data` or `data_hex`, not both")?;
@@ -119,12 +121,14 @@ pub(crate) async fn push(context: Context, fields: Box<PushParams>) -> HandlerRe
         channel: channel.clone(),
         data: data.unwrap_or_default().into(),
         replace: fields.replace.unwrap_or_default(),
-        delay_ms: fields.delay.map_or(0, ParsedDuration::ms),
+        delay_ms: fields.delay.map_or(0, ParsedDuration::as_ms),
         priority: fields.item_priority.unwrap_or_default(),
         attempts: fields.attempts.map_or(ATTEMPTS_DEFAULT, or_endless),
         retries_last: fields.retry.unwrap_or_default(),
     };
-    let decided = context.decide(context.keyed()?, push).await?;
+    let decided = context
+        .submit_change(context.idempotency_identity()?, push)
+        .await?;
     respond!(decided, Answer::Pushed { item, replaced } =>
         PushedBody::of(&channel, item, replaced))
 }
@@ -132,7 +136,7 @@ pub(crate) async fn push(context: Context, fields: Box<PushParams>) -> HandlerRe
 /// Takes the next item by a claim for its channel.
 pub(crate) async fn take(context: Context, fields: Box<TakeParams>) -> HandlerResult {
     let (selector, order) = (fields.row_selector, fields.order.unwrap_or_default());
-    let next = LockSet::next_item(queue_in(&context)?.queue(), selector.as_ref(), order);
+    let next = LockSet::next_item(queue_in_path(&context)?.queue(), selector.as_ref(), order);
     let next = next.map_err(|why| Problem::bad_value("selector", why.to_string()))?;
     let claim = Box::new(ClaimParams {
         tolerates: fields.tolerates,
@@ -148,77 +152,90 @@ pub(crate) async fn take(context: Context, fields: Box<TakeParams>) -> HandlerRe
         done_through: fields.done_through,
         ..ClaimParams::default()
     });
-    locks::take(context, next, claim).await
+    locks::acquire_lock_set(context, next, claim).await
 }
 
 /// Removes the item of a grant, and releases its channel.
-pub(crate) async fn done(context: Context, fields: Box<ReportParams>) -> HandlerResult {
-    let proof = context.proof(fields.token, fields.signature, fields.session)?;
+pub(crate) async fn complete_item(context: Context, fields: Box<ReportParams>) -> HandlerResult {
+    let proof = context.grant_proof(fields.token, fields.signature, fields.session)?;
     let numbered = (fields.session, fields.seq, fields.done_through);
-    let client = context.caller(numbered).await?;
+    let client = context.retry_identity(numbered).await?;
     let decided = context
-        .decide(client, ClientRequest::Complete { proof })
+        .submit_change(client, ClientRequest::Complete { proof })
         .await?;
-    respond!(decided, Answer::Completed { item } => ChangedItemBody::of(&context.key(), item))
+    respond!(decided, Answer::Completed { item } => ChangedItemBody::of(&context.lock_key(), item))
 }
 
 /// Counts the attempt at the item of a grant as failed, and releases its channel.
-pub(crate) async fn fail(context: Context, fields: Box<FailParams>) -> HandlerResult {
-    let proof = context.proof(fields.token, fields.signature, fields.session)?;
+pub(crate) async fn report_failed_attempt(
+    context: Context,
+    fields: Box<FailParams>,
+) -> HandlerResult {
+    let proof = context.grant_proof(fields.token, fields.signature, fields.session)?;
     let numbered = (fields.session, fields.seq, fields.done_through);
-    let client = context.caller(numbered).await?;
+    let client = context.retry_identity(numbered).await?;
     let reason = fields.failure_reason.unwrap_or_default();
     let report = ClientRequest::fail_attempt(proof, fields.exit_status, reason);
-    let decided = context.decide(client, report).await?;
+    let decided = context.submit_change(client, report).await?;
     respond!(decided, Answer::AttemptFailed { item, retry_ms } =>
-        FailedAttemptBody::of(&context.key(), item, retry_ms))
+        FailedAttemptBody::of(&context.lock_key(), item, retry_ms))
 }
 
 pub(crate) async fn list(context: Context, fields: Box<QueuesParams>) -> HandlerResult {
     let (is_stale, cursors) = (fields.stale.unwrap_or_default(), context.cursors());
     let page = (fields.cursor.as_deref(), fields.limit);
-    let paging = cursors.paging((fields.row_selector, fields.row_sort), page)?;
-    match context.read(Query::Queues(paging).ask(is_stale)).await? {
+    let paging = cursors.parse_paging((fields.row_selector, fields.row_sort), page)?;
+    match context
+        .query_node(Query::Queues(paging).ask(is_stale))
+        .await?
+    {
         Reply::Queues { page, slot, .. } => {
             let body = QueuesBody::of(&page, cursors);
-            Ok(labelled(ok(slot, &body), is_stale))
+            Ok(mark_if_stale(ok_at_slot(slot, &body), is_stale))
         }
-        reply => Err(unexpected(reply)),
+        reply => Err(reply_to_problem(reply)),
     }
 }
 
-pub(crate) async fn items(context: Context, fields: Box<ItemsParams>) -> HandlerResult {
+pub(crate) async fn list_items(context: Context, fields: Box<ItemsParams>) -> HandlerResult {
     let (is_stale, cursors) = (fields.stale.unwrap_or_default(), context.cursors());
     let page = (fields.cursor.as_deref(), fields.limit);
     let query = ItemQuery {
-        queue: queue_in(&context)?,
+        queue: queue_in_path(&context)?,
         state: fields.item_state,
-        paging: cursors.paging((fields.row_selector, fields.row_sort), page)?,
+        paging: cursors.parse_paging((fields.row_selector, fields.row_sort), page)?,
     };
-    match context.read(Query::Items(query).ask(is_stale)).await? {
+    match context
+        .query_node(Query::Items(query).ask(is_stale))
+        .await?
+    {
         Reply::Items { page, slot, .. } => {
             let body = ItemsBody::of(&page, cursors);
-            Ok(labelled(ok(slot, &body), is_stale))
+            Ok(mark_if_stale(ok_at_slot(slot, &body), is_stale))
         }
-        reply => Err(unexpected(reply)),
+        reply => Err(reply_to_problem(reply)),
     }
 }
 
 /// Lets an item wait for a worker at once, with all of its attempts.
 pub(crate) async fn retry(context: Context, _: Box<()>) -> HandlerResult {
-    let (key, item) = (queue_in(&context)?, item_in(&context)?);
+    let (key, item) = (queue_in_path(&context)?, item_in_path(&context)?);
     let queue = key.clone();
     let retry = ClientRequest::RetryItem { queue, item };
-    let decided = context.decide(context.keyed()?, retry).await?;
+    let decided = context
+        .submit_change(context.idempotency_identity()?, retry)
+        .await?;
     respond!(decided, Answer::ItemRetried { item } => ChangedItemBody::of(&key, item))
 }
 
 /// Removes an item that no worker has.
 pub(crate) async fn remove(context: Context, _: Box<()>) -> HandlerResult {
-    let (key, item) = (queue_in(&context)?, item_in(&context)?);
+    let (key, item) = (queue_in_path(&context)?, item_in_path(&context)?);
     let queue = key.clone();
     let remove = ClientRequest::DropItem { queue, item };
-    let decided = context.decide(context.keyed()?, remove).await?;
+    let decided = context
+        .submit_change(context.idempotency_identity()?, remove)
+        .await?;
     respond!(decided, Answer::ItemDropped { item } => ChangedItemBody::of(&key, item))
 }
 
@@ -229,13 +246,13 @@ pub(crate) async fn retry_matching(
 ) -> HandlerResult {
     let page = (fields.cursor.as_deref(), fields.limit);
     let query = ItemQuery {
-        queue: queue_in(&context)?,
+        queue: queue_in_path(&context)?,
         state: Some(ItemState::Failed),
         paging: context
             .cursors()
-            .paging((fields.row_selector, None), page)?,
+            .parse_paging((fields.row_selector, None), page)?,
     };
-    change_page(&context, query, |queue, item| ClientRequest::RetryItem {
+    change_matching_items(&context, query, |queue, item| ClientRequest::RetryItem {
         queue,
         item,
     })
@@ -253,13 +270,13 @@ pub(crate) async fn remove_matching(
     }
     let page = (fields.cursor.as_deref(), fields.limit);
     let query = ItemQuery {
-        queue: queue_in(&context)?,
+        queue: queue_in_path(&context)?,
         state: fields.item_state,
         paging: context
             .cursors()
-            .paging((fields.row_selector, None), page)?,
+            .parse_paging((fields.row_selector, None), page)?,
     };
-    change_page(
+    change_matching_items(
         &context,
         query,
         ClientRequest::drop_item_in(fields.item_state),
@@ -269,46 +286,50 @@ pub(crate) async fn remove_matching(
 
 /// Reads a page of items, and requests a change for each. Skips those that a worker has, or that are
 /// gone by then.
-async fn change_page(
+async fn change_matching_items(
     context: &Context,
     query: ItemQuery,
     change: fn(Key, ItemId) -> ClientRequest,
 ) -> HandlerResult {
     let queue = query.queue.clone();
     // A dry run checks the permission, also if no item matches.
-    let dry_run = explain::instead_of(change(queue.clone(), ItemId::new(0)));
-    context.read(dry_run).await?;
-    let (page, mut slot) = match context.read(Query::Items(query).ask(false)).await? {
+    let dry_run = explain::to_dry_run(change(queue.clone(), ItemId::new(0)));
+    context.query_node(dry_run).await?;
+    let (page, mut slot) = match context.query_node(Query::Items(query).ask(false)).await? {
         Reply::Items { page, slot, .. } => (page, slot),
-        reply => return Err(unexpected(reply)),
+        reply => return Err(reply_to_problem(reply)),
     };
     let listed: Vec<ItemId> = page.rows.iter().map(|item| item.id).collect();
-    let cursor = context.cursors().after(&page, ItemView::cursor);
+    let cursor = context.cursors().next_row_cursor(&page, ItemView::cursor);
     drop(page);
     let mut changed = Vec::new();
     for batch in listed.chunks(CHANGES_AT_ONCE) {
-        let send = |item: &ItemId| context.call(RetryIdentity::None, change(queue.clone(), *item));
+        let send =
+            |item: &ItemId| context.start_call(RetryIdentity::None, change(queue.clone(), *item));
         for mut call in batch.iter().map(send).collect::<Result<Vec<_>, _>>()? {
-            let (answer, _, at) = decided(&mut call).await?;
+            let (answer, _, at) = next_answer_with_token(&mut call).await?;
             slot = slot.max(at);
             match answer {
                 Answer::ItemRetried { item } | Answer::ItemDropped { item } => changed.push(item),
                 Answer::Refused(Refusal::ItemTaken | Refusal::NoSuchItem) => {}
-                answer => return Err(refused(answer, at)),
+                answer => return Err(answer_to_problem(answer, at)),
             }
         }
     }
-    Ok(ok(slot, &ChangedItemsBody::of(&queue, &changed, cursor)))
+    Ok(ok_at_slot(
+        slot,
+        &ChangedItemsBody::of(&queue, &changed, cursor),
+    ))
 }
 
 /// The queue in the address, as the key of its channel without pairs.
-fn queue_in(context: &Context) -> Result<Key, Problem> {
-    let queue = Key::channel(&context.names()?.0, None);
+fn queue_in_path(context: &Context) -> Result<Key, Problem> {
+    let queue = Key::channel(&context.path_names()?.0, None);
     queue.map_err(|why| Problem::bad_value("queue", why.to_string()))
 }
 
-fn item_in(context: &Context) -> Result<ItemId, Problem> {
-    let (_, item) = context.names()?;
+fn item_in_path(context: &Context) -> Result<ItemId, Problem> {
+    let (_, item) = context.path_names()?;
     let item = item.and_then(|item| item.parse().ok()).map(ItemId::new);
     let detail = "expected the `item` of another answer: a number";
     item.ok_or_else(|| Problem::bad_value("item", detail))

@@ -1,7 +1,7 @@
 //! Zones: their limits, and what their clients may begin.
 
 use crate::context::Context;
-use crate::handlers::config::change::is_alone;
+use crate::handlers::config::change::require_only_field;
 use crate::request::params::requests;
 use crate::response::problem::HandlerResult;
 use tenure_core::config::{Change, Quota, SharedConfig};
@@ -13,15 +13,15 @@ requests! {
 /// Creates a zone or changes its quota. With `state` or `rate` alone it restricts what the zone may
 /// begin.
 pub(crate) async fn put(context: Context, fields: Box<ZoneParams>) -> HandlerResult {
-    let name = context.name()?;
+    let name = context.path_name()?;
     let (state, rate) = (fields.state, fields.rate);
     let [locks, tickets, sessions] = [fields.locks, fields.tickets, fields.sessions];
     let has_quota = [locks, tickets, sessions].iter().any(Option::is_some);
     if state.is_some() {
-        is_alone("state", &[has_quota, rate.is_some()])?;
+        require_only_field("state", &[has_quota, rate.is_some()])?;
     }
     if rate.is_some() {
-        is_alone("rate", &[has_quota])?;
+        require_only_field("rate", &[has_quota])?;
     }
     let change = |shared: &SharedConfig| {
         if let Some(access) = state {
@@ -39,5 +39,5 @@ pub(crate) async fn put(context: Context, fields: Box<ZoneParams>) -> HandlerRes
         };
         Ok(Change::Zone { name, quota })
     };
-    context.configure(fields.by, change).await
+    context.change_and_respond(fields.by, change).await
 }

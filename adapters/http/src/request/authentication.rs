@@ -1,6 +1,6 @@
 //! TLS for the HTTP API: which clients are authenticated, and the public data about certificates.
 
-use crate::request::credentials::api_key;
+use crate::request::credentials::api_key_hash;
 use crate::request::head::RequestHead;
 use crate::response::problem::Problem;
 use crate::transport::request_source::Source;
@@ -32,7 +32,7 @@ pub(crate) struct ClientCertificate(Option<(PeerIdentity, AuthenticatedUser, Opt
 
 impl ClientCertificate {
     /// The certificate of a request whose client proved to be `principal`.
-    pub(crate) fn of(principal: Principal, source: &Source) -> Self {
+    pub(crate) fn from_request(principal: Principal, source: &Source) -> Self {
         let by = source.identity().filter(|_| match principal {
             Principal::Certificate(_) | Principal::Root | Principal::Server => true,
             Principal::Key(_) | Principal::Local | Principal::Anonymous | Principal::Itself => {
@@ -43,25 +43,25 @@ impl ClientCertificate {
     }
 
     /// Waits until the certificate is no longer valid, and returns the reason.
-    pub(crate) async fn ends(&self) -> Problem {
+    pub(crate) async fn wait_until_invalid(&self) -> Problem {
         let Some((caller, user, from)) = &self.0 else {
             return std::future::pending().await;
         };
-        caller.changes_from(user).await;
-        refused(caller.user(), *from)
+        caller.wait_for_change(user).await;
+        unauthenticated_error(caller.user(), *from)
     }
 }
 
 /// The error for a client that is not authenticated.
-fn refused(user: AuthenticatedUser, from: Option<IpAddr>) -> Problem {
+fn unauthenticated_error(user: AuthenticatedUser, from: Option<IpAddr>) -> Problem {
     match user {
-        AuthenticatedUser::Refused(why) => refused_credential(&why, from),
+        AuthenticatedUser::Refused(why) => reject_credential(&why, from),
         _ => Problem::unauthenticated(),
     }
 }
 
 /// Logs that a credential is refused, and returns the error for its client.
-fn refused_credential(why: &str, from: Option<IpAddr>) -> Problem {
+fn reject_credential(why: &str, from: Option<IpAddr>) -> Problem {
     log_refused_credential(from, why);
     Problem::new(codes::UNAUTHENTICATED, why.to_owned())
 }
@@ -69,7 +69,7 @@ fn refused_credential(why: &str, from: Option<IpAddr>) -> Problem {
 /// Whether clients need no authentication for this path. These are the health checks, the
 /// documentation, the files of the dashboard, and public keys. A server that joins proves its right
 /// by its invitation.
-fn is_open(path: &str) -> bool {
+fn is_public_path(path: &str) -> bool {
     const ALONE: [&str; 8] = [
         "/",
         "/healthz",
@@ -87,14 +87,14 @@ fn is_open(path: &str) -> bool {
 
 /// Refuses a client that is not authenticated at a port that requires it, or whose credential cannot
 /// be read.
-pub(crate) fn check_caller(head: &RequestHead) -> Result<(), Problem> {
-    if head.principal != Principal::Anonymous || is_open(head.parts.uri.path()) {
+pub(crate) fn require_authentication(head: &RequestHead) -> Result<(), Problem> {
+    if head.principal != Principal::Anonymous || is_public_path(head.parts.uri.path()) {
         return Ok(());
     }
     let from = head.source.address();
-    if api_key(&head.parts.headers).is_err() {
+    if api_key_hash(&head.parts.headers).is_err() {
         let why = "the header Authorization cannot be read: send one API key, as `Bearer tnr_…`";
-        return Err(refused_credential(why, from));
+        return Err(reject_credential(why, from));
     }
-    Err(refused(head.source.user(), from))
+    Err(unauthenticated_error(head.source.user(), from))
 }

@@ -20,8 +20,8 @@ pub(crate) fn on_behalf_of(headers: &HeaderMap) -> Option<Box<str>> {
 
 /// What the client of a request proved about its identity. With a credential that cannot be read it
 /// proved nothing, whatever its connection would allow.
-pub(crate) fn principal(headers: &HeaderMap, source: &Source) -> Principal {
-    match api_key(headers) {
+pub(crate) fn identify_client(headers: &HeaderMap, source: &Source) -> Principal {
+    match api_key_hash(headers) {
         Ok(Some(key)) => Principal::Key(key),
         Ok(None) => source.user().principal(),
         Err(UnreadableCredential) => Principal::Anonymous,
@@ -33,10 +33,10 @@ pub(crate) fn principal(headers: &HeaderMap, source: &Source) -> Principal {
 pub(crate) struct UnreadableCredential;
 
 /// The API key of a request, if it has one.
-pub(crate) fn api_key(headers: &HeaderMap) -> Result<Option<KeyHash>, UnreadableCredential> {
+pub(crate) fn api_key_hash(headers: &HeaderMap) -> Result<Option<KeyHash>, UnreadableCredential> {
     let mut found = None;
     for value in headers.get_all(AUTHORIZATION) {
-        if let Some(key) = key_in(value)?
+        if let Some(key) = parse_authorization(value)?
             && found.replace(key).is_some_and(|other| other != key)
         {
             return Err(UnreadableCredential);
@@ -46,7 +46,7 @@ pub(crate) fn api_key(headers: &HeaderMap) -> Result<Option<KeyHash>, Unreadable
 }
 
 /// The API key in `Bearer KEY`, or in `Basic` as the password with any user name.
-fn key_in(value: &HeaderValue) -> Result<Option<KeyHash>, UnreadableCredential> {
+fn parse_authorization(value: &HeaderValue) -> Result<Option<KeyHash>, UnreadableCredential> {
     let text = value.to_str().map_err(|_| UnreadableCredential)?.trim();
     let (scheme, credential) = text.split_once([' ', '\t']).ok_or(UnreadableCredential)?;
     let credential = credential.trim();
@@ -56,15 +56,15 @@ fn key_in(value: &HeaderValue) -> Result<Option<KeyHash>, UnreadableCredential> 
             .map_err(|_| UnreadableCredential)?;
         let pair = String::from_utf8_lossy(&pair);
         let (_, password) = pair.split_once(':').ok_or(UnreadableCredential)?;
-        return key_or_foreign(password, &pair);
+        return hash_if_api_key(password, &pair);
     }
     let is_bearer = scheme.eq_ignore_ascii_case("bearer");
-    key_or_foreign(if is_bearer { credential } else { "" }, text)
+    hash_if_api_key(if is_bearer { credential } else { "" }, text)
 }
 
 /// The hash of `secret` if that is an API key. Otherwise the `whole` credential is a proxy's, unless
 /// it has a key in a wrong place.
-fn key_or_foreign(secret: &str, whole: &str) -> Result<Option<KeyHash>, UnreadableCredential> {
+fn hash_if_api_key(secret: &str, whole: &str) -> Result<Option<KeyHash>, UnreadableCredential> {
     if secret.starts_with(KEY_PREFIX) {
         return Ok(Some(KeyHash::of(secret)));
     }
@@ -82,16 +82,16 @@ mod tests {
     use super::*;
 
     /// The identity of a client on loopback with these headers.
-    fn with(values: &[&str]) -> Principal {
+    fn principal_for(values: &[&str]) -> Principal {
         let mut headers = HeaderMap::new();
         for value in values {
             let value = HeaderValue::from_bytes(value.as_bytes()).expect("it is a value");
             headers.append(AUTHORIZATION, value);
         }
-        principal(&headers, &Source::default())
+        identify_client(&headers, &Source::default())
     }
 
-    fn basic(pair: impl AsRef<[u8]>) -> String {
+    fn basic_auth_header(pair: impl AsRef<[u8]>) -> String {
         format!("Basic {}", STANDARD.encode(pair))
     }
 
@@ -102,12 +102,16 @@ mod tests {
             "Bearer tnr_ab_cd",
             "bearer  tnr_ab_cd ",
             "Bearer\ttnr_ab_cd",
-            &basic("ann:tnr_ab_cd"),
-            &basic(":tnr_ab_cd"),
-            &basic(b"\xe9:tnr_ab_cd"),
+            &basic_auth_header("ann:tnr_ab_cd"),
+            &basic_auth_header(":tnr_ab_cd"),
+            &basic_auth_header(b"\xe9:tnr_ab_cd"),
         ] {
-            assert_eq!(with(&[value]), key, "{value}");
-            assert_eq!(with(&["Bearer eyJhbGci", value, value]), key, "{value}");
+            assert_eq!(principal_for(&[value]), key, "{value}");
+            assert_eq!(
+                principal_for(&["Bearer eyJhbGci", value, value]),
+                key,
+                "{value}"
+            );
         }
     }
 
@@ -116,9 +120,9 @@ mod tests {
         for value in [
             "Bearer eyJtnr_hb.tnr_Gci",
             "Negotiate YII=",
-            &basic("ann:sécret"),
+            &basic_auth_header("ann:sécret"),
         ] {
-            assert_eq!(with(&[value]), Principal::Local, "{value}");
+            assert_eq!(principal_for(&[value]), Principal::Local, "{value}");
         }
     }
 
@@ -134,16 +138,16 @@ mod tests {
             "tnr_ab_cd",
             "Digest tnr_ab_cd",
             "Basic ?",
-            &basic("tnr_ab_cd"),
-            &basic("tnr_ab_cd:"),
-            &basic("ann: tnr_ab_cd"),
+            &basic_auth_header("tnr_ab_cd"),
+            &basic_auth_header("tnr_ab_cd:"),
+            &basic_auth_header("ann: tnr_ab_cd"),
         ] {
-            assert_eq!(with(&[value]), Principal::Anonymous, "{value}");
-            let both = with(&["Bearer tnr_ab_cd", value]);
+            assert_eq!(principal_for(&[value]), Principal::Anonymous, "{value}");
+            let both = principal_for(&["Bearer tnr_ab_cd", value]);
             assert_eq!(both, Principal::Anonymous, "{value}");
         }
         assert_eq!(
-            with(&["Bearer tnr_a", "Bearer tnr_b"]),
+            principal_for(&["Bearer tnr_a", "Bearer tnr_b"]),
             Principal::Anonymous
         );
     }
@@ -152,9 +156,13 @@ mod tests {
     fn no_damaged_byte_after_the_prefix_makes_a_key_count_as_absent() {
         for byte in (0x20..=0xff).filter(|byte| *byte != 0x7f) {
             let value = HeaderValue::from_bytes(&[&b"Bearer tnr_"[..], &[byte]].concat());
-            assert_ne!(key_in(&value.expect("it is a value")), Ok(None), "{byte}");
-            let value = basic([&b"ann:tnr_"[..], &[byte]].concat());
-            assert_ne!(with(&[&value]), Principal::Local, "{byte}");
+            assert_ne!(
+                parse_authorization(&value.expect("it is a value")),
+                Ok(None),
+                "{byte}"
+            );
+            let value = basic_auth_header([&b"ann:tnr_"[..], &[byte]].concat());
+            assert_ne!(principal_for(&[&value]), Principal::Local, "{byte}");
         }
     }
 }

@@ -18,14 +18,14 @@ pub(crate) struct Cursors(String);
 
 impl Cursors {
     /// The cursors of the list that this request asks for.
-    pub(crate) fn of(zone: String, head: &Parts, body: &[u8]) -> Result<Self, Problem> {
+    pub(crate) fn from_request(zone: String, head: &Parts, body: &[u8]) -> Result<Self, Problem> {
         let mut query = vec![zone, head.uri.path().to_owned()];
-        fields::each(head, body, |name, value| {
+        fields::for_each_field(head, body, |name, value| {
             // These fields may differ from page to page.
             if !["cursor", "limit", "stale"].contains(&name) && !value.is_null() {
-                let text = match value.structured() {
+                let text = match value.as_structured() {
                     Some(json) => json.get().into(),
-                    None => value.text("query")?,
+                    None => value.require_text("query")?,
                 };
                 query.push(format!("{name}={text}"));
             }
@@ -37,7 +37,7 @@ impl Cursors {
     }
 
     /// The cursor after the last entry of `page`, if there are `more`. `name` identifies an entry.
-    pub(crate) fn next<T, N: Display>(
+    pub(crate) fn next_cursor<T, N: Display>(
         &self,
         page: &[T],
         more: bool,
@@ -48,14 +48,18 @@ impl Cursors {
     }
 
     /// The cursor after the last row of a page of limits, queues or items. `key` is that of a row.
-    pub(crate) fn after<T>(&self, page: &RowPage<T>, key: fn(&T) -> Key) -> Option<String> {
-        self.next(&page.rows, page.more, |last| {
+    pub(crate) fn next_row_cursor<T>(
+        &self,
+        page: &RowPage<T>,
+        key: fn(&T) -> Key,
+    ) -> Option<String> {
+        self.next_cursor(&page.rows, page.more, |last| {
             keys::to_hex(key(last).as_bytes())
         })
     }
 
     /// The page of limits, queues or items that the fields of a request select.
-    pub(crate) fn paging(
+    pub(crate) fn parse_paging(
         &self,
         (selector, sort): (Option<Selector>, Option<Order>),
         (cursor, limit): (Option<&str>, Option<usize>),
@@ -69,13 +73,13 @@ impl Cursors {
         Ok(Paging {
             selector,
             order,
-            after: self.read(cursor, keys::of_hex)?,
+            after: self.decode(cursor, keys::parse_hex_key)?,
             limit: limit.unwrap_or(PAGE_DEFAULT),
         })
     }
 
     /// The entry after which the page begins. None for the first page.
-    pub(crate) fn read<T>(
+    pub(crate) fn decode<T>(
         &self,
         cursor: Option<&str>,
         parse: impl Fn(&str) -> Option<T>,
@@ -95,7 +99,7 @@ pub(crate) struct LockCursor {
 }
 
 impl LockCursor {
-    pub(crate) fn of(view: &LockView, order: &Order) -> Self {
+    pub(crate) fn from_view(view: &LockView, order: &Order) -> Self {
         Self {
             key: view.key.clone(),
             waiting: order.is_by_queue_length().then_some(view.waiting),
@@ -107,11 +111,11 @@ impl LockCursor {
             Some((waiting, key)) => (Some(waiting.parse().ok()?), key),
             None => (None, text),
         };
-        let key = keys::of_hex(key)?;
+        let key = keys::parse_hex_key(key)?;
         Some(Self { key, waiting })
     }
 
-    pub(crate) fn go_on(self, listing: &mut Listing) {
+    pub(crate) fn apply_to_listing(self, listing: &mut Listing) {
         match self.waiting {
             Some(waiting) => listing.go_on_behind(self.key, waiting),
             None => listing.after = Some(self.key),

@@ -25,7 +25,7 @@ pub(crate) const BODY_BYTES_MAX: usize = 64 << 10;
 pub(crate) const ITEM_BODY_BYTES_MAX: usize = 128 << 10;
 const _: () = assert!(6 * (ITEM_BYTES_MAX + PAIRS_BYTES_MAX) < ITEM_BODY_BYTES_MAX);
 /// How long a client may take to send its body.
-pub(crate) const BODY_PATIENCE: Duration = Duration::from_secs(10);
+pub(crate) const BODY_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The value of one field.
 pub(crate) enum RawField<'a> {
@@ -42,7 +42,7 @@ impl<'a> RawField<'a> {
     }
 
     /// The raw JSON, if the value is a list or an object.
-    pub(crate) fn structured(&self) -> Option<&'a RawValue> {
+    pub(crate) fn as_structured(&self) -> Option<&'a RawValue> {
         match self {
             Self::Json(raw) if raw.get().starts_with(['{', '[']) => Some(raw),
             Self::Json(_) | Self::Text(_) => None,
@@ -50,7 +50,7 @@ impl<'a> RawField<'a> {
     }
 
     /// The raw JSON of a list or an object. `detail` says that no other form has these.
-    pub(crate) fn json(
+    pub(crate) fn require_json(
         self,
         field: &'static str,
         detail: &'static str,
@@ -61,20 +61,20 @@ impl<'a> RawField<'a> {
         }
     }
 
-    /// Like [`Self::text`], but `None` for a list, an object and `null`.
+    /// Like [`Self::require_text`], but `None` for a list, an object and `null`.
     pub(crate) fn as_text(&self) -> Option<Cow<'_, str>> {
         match self {
             Self::Text(text) => Some(Cow::Borrowed(text)),
-            Self::Json(raw) => scalar(raw),
+            Self::Json(raw) => scalar_text(raw),
         }
     }
 
     /// The text of a string. A JSON number or boolean is converted to text.
-    pub(crate) fn text(self, field: &'static str) -> Result<Cow<'a, str>, Problem> {
+    pub(crate) fn require_text(self, field: &'static str) -> Result<Cow<'a, str>, Problem> {
         match self {
             Self::Text(text) => Ok(text),
             Self::Json(raw) => {
-                scalar(raw).ok_or_else(|| Problem::bad_value(field, "expected a string"))
+                scalar_text(raw).ok_or_else(|| Problem::bad_value(field, "expected a string"))
             }
         }
     }
@@ -85,7 +85,7 @@ impl<'a> RawField<'a> {
 struct JsonString<'a>(#[serde(borrow)] Cow<'a, str>);
 
 /// The text of a JSON string, number or boolean.
-fn scalar(raw: &RawValue) -> Option<Cow<'_, str>> {
+fn scalar_text(raw: &RawValue) -> Option<Cow<'_, str>> {
     match raw.get().as_bytes().first()? {
         b'"' => serde_json::from_str(raw.get())
             .ok()
@@ -96,7 +96,7 @@ fn scalar(raw: &RawValue) -> Option<Cow<'_, str>> {
 }
 
 /// The text of a JSON string.
-pub(crate) fn string(raw: &RawValue) -> Option<String> {
+pub(crate) fn string_text(raw: &RawValue) -> Option<String> {
     serde_json::from_str(raw.get()).ok()
 }
 
@@ -106,12 +106,12 @@ pub(crate) struct JsonMembers<'a>(pub(crate) Vec<(Cow<'a, str>, &'a RawValue)>);
 
 impl<'a> JsonMembers<'a> {
     /// The members of `json`. What is no object has none.
-    pub(crate) fn of(json: &'a RawValue) -> Self {
+    pub(crate) fn from_json(json: &'a RawValue) -> Self {
         serde_json::from_str(json.get()).unwrap_or(Self(Vec::new()))
     }
 
     /// The value of the member `name`, if there is no other member.
-    pub(crate) fn only(&self, name: &str) -> Option<&'a RawValue> {
+    pub(crate) fn sole_member(&self, name: &str) -> Option<&'a RawValue> {
         match &*self.0 {
             [(only, value)] if only == name => Some(*value),
             _ => None,
@@ -142,7 +142,7 @@ impl<'de> Deserialize<'de> for JsonMembers<'de> {
 }
 
 /// Reads the body, if there is one.
-pub(crate) async fn read_within(
+pub(crate) async fn read_body(
     body: Body,
     bytes_max: usize,
     patience: Duration,
@@ -169,15 +169,15 @@ pub(crate) async fn read_within(
 type FieldSetter<'s> = &'s mut dyn FnMut(&str, RawField<'_>) -> Result<(), Problem>;
 
 /// Calls `set` with each field of the query and of the body.
-pub(crate) fn each(
+pub(crate) fn for_each_field(
     head: &Parts,
     body: &[u8],
     mut set: impl FnMut(&str, RawField<'_>) -> Result<(), Problem>,
 ) -> Result<(), Problem> {
     if let Some(query) = head.uri.query() {
-        each_pair(query.as_bytes(), "query", &mut set)?;
+        for_each_form_pair(query.as_bytes(), "query", &mut set)?;
     }
-    let body = match values::text(body) {
+    let body = match values::decode_text(body) {
         Ok(text) => text.as_bytes(),
         Err(TextError::Other) => body, // `each_pair` names the invalid part
         Err(error @ (TextError::Utf16 | TextError::Fence)) => {
@@ -188,14 +188,14 @@ pub(crate) fn each(
         None => Ok(()),
         // No form begins with `{`, so JSON needs no header. `curl -d '{…}'` sends the header for a
         // form.
-        Some(b'{') => each_member(body, &mut set),
-        Some(_) => match &*values::keyword(media_type(head)) {
-            "application/json" => each_member(body, &mut set),
-            "application/x-www-form-urlencoded" => each_pair(body, "body", &mut set),
+        Some(b'{') => for_each_json_member(body, &mut set),
+        Some(_) => match &*values::normalize_keyword(media_type(head)) {
+            "application/json" => for_each_json_member(body, &mut set),
+            "application/x-www-form-urlencoded" => for_each_form_pair(body, "body", &mut set),
             _ => {
                 let detail = "send application/json or application/x-www-form-urlencoded";
                 let code = codes::UNSUPPORTED_MEDIA_TYPE;
-                Err(Problem::of_field(code, "Content-Type", detail))
+                Err(Problem::for_field(code, "Content-Type", detail))
             }
         },
     }
@@ -207,7 +207,7 @@ fn media_type(head: &Parts) -> &str {
     kind.split(';').next().unwrap_or_default().trim()
 }
 
-fn each_member(body: &[u8], set: FieldSetter<'_>) -> Result<(), Problem> {
+fn for_each_json_member(body: &[u8], set: FieldSetter<'_>) -> Result<(), Problem> {
     let mended;
     let members = match serde_json::from_slice(body) {
         Ok(members) => Ok(members),
@@ -242,7 +242,11 @@ fn without_trailing_commas(json: &[u8]) -> Vec<u8> {
     mended
 }
 
-fn each_pair(text: &[u8], place: &'static str, set: FieldSetter<'_>) -> Result<(), Problem> {
+fn for_each_form_pair(
+    text: &[u8],
+    place: &'static str,
+    set: FieldSetter<'_>,
+) -> Result<(), Problem> {
     for pair in text.trim_ascii_end().split(|byte| *byte == b'&') {
         if pair.is_empty() {
             continue;

@@ -1,6 +1,6 @@
 //! The head of a request, and its size limits.
 
-use crate::request::credentials::principal;
+use crate::request::credentials::identify_client;
 use crate::response::problem::Problem;
 use crate::transport::request_source::Source;
 use http::request::Parts;
@@ -36,7 +36,7 @@ pub(crate) enum RequestZone {
 impl RequestHead {
     pub(crate) fn new(parts: Parts, source: Source, trace: TraceId) -> Self {
         Self {
-            principal: principal(&parts.headers, &source),
+            principal: identify_client(&parts.headers, &source),
             parts,
             source,
             trace,
@@ -71,7 +71,7 @@ pub(crate) fn check_head(head: &Parts) -> Result<(), Problem> {
 }
 
 /// The value of a header that a request has at most once.
-pub(crate) fn only<'a>(
+pub(crate) fn single_header<'a>(
     headers: &'a HeaderMap,
     name: &'static str,
 ) -> Result<Option<&'a HeaderValue>, Problem> {
@@ -82,16 +82,18 @@ pub(crate) fn only<'a>(
     let mut values = named.map(|(_, value)| value);
     let value = values.next();
     match values.next() {
-        Some(_) => Err(Problem::twice(name)),
+        Some(_) => Err(Problem::duplicate_field(name)),
         None => Ok(value),
     }
 }
 
 /// The text of a header that a request has at most once.
-pub(crate) fn single<'a>(
+pub(crate) fn single_header_text<'a>(
     headers: &'a HeaderMap,
     name: &'static str,
 ) -> Result<Option<&'a str>, Problem> {
-    let text = only(headers, name)?.map(HeaderValue::to_str).transpose();
+    let text = single_header(headers, name)?
+        .map(HeaderValue::to_str)
+        .transpose();
     text.map_err(|_| Problem::bad_value(name, "it is not plain text"))
 }

@@ -10,7 +10,7 @@ use tenure_core::query::Group;
 
 /// The key in the rest of a path, which is still escaped. A `:` in its last part begins a verb. One
 /// that belongs to the name is escaped as `%3A`.
-pub(crate) fn of_path(raw: &str) -> Result<Key, Problem> {
+pub(crate) fn parse_path_key(raw: &str) -> Result<Key, Problem> {
     let last = || raw.rsplit('/').next().unwrap_or(raw);
     if raw.contains(':')
         && let Some((_, verb)) = last().split_once(':')
@@ -34,34 +34,34 @@ pub(crate) fn of_path(raw: &str) -> Result<Key, Problem> {
 }
 
 /// Parses a key such as `{"env": "prod", "shard": {"type": "u8", "value": 5}}`, which is in `field`.
-pub(crate) fn of_pairs(field: &'static str, json: &RawValue) -> Result<Key, Problem> {
-    let pairs = each_pair(field, json, of_pair)?;
+pub(crate) fn parse_json_pairs(field: &'static str, json: &RawValue) -> Result<Key, Problem> {
+    let pairs = read_pairs(field, json, parse_pair_value)?;
     let pairs: Vec<_> = pairs
         .iter()
         .map(|(name, it)| (&**name, it.clone()))
         .collect();
-    Key::from_pairs(&pairs).map_err(|error| refusal(field, &error))
+    Key::from_pairs(&pairs).map_err(|error| invalid_pairs_error(field, &error))
 }
 
 /// Parses the group of a limit: a list of names, or typed pairs in which `null` accepts every value.
-pub(crate) fn of_group(field: &'static str, json: &RawValue) -> Result<Group, Problem> {
+pub(crate) fn parse_json_group(field: &'static str, json: &RawValue) -> Result<Group, Problem> {
     let pairs = if json.get().starts_with('[') {
         let names = serde_json::from_str::<Vec<String>>(json.get());
         let names =
             names.map_err(|_| Problem::bad_value(field, r#"expected names: ["repo", …]"#))?;
         names.into_iter().map(|name| (name, None)).collect()
     } else {
-        each_pair(field, json, value_or_any)?
+        read_pairs(field, json, parse_optional_value)?
     };
     let pairs: Vec<_> = pairs
         .iter()
         .map(|(name, it)| (&**name, it.clone()))
         .collect();
-    Group::of(&pairs).map_err(|error| refusal(field, &error))
+    Group::of(&pairs).map_err(|error| invalid_pairs_error(field, &error))
 }
 
 /// The error for the pairs in `field`, which need not be the name of a lock.
-fn refusal(field: &'static str, error: &KeyError) -> Problem {
+fn invalid_pairs_error(field: &'static str, error: &KeyError) -> Problem {
     match error {
         KeyError::Empty => Problem::bad_value(field, "it is empty: give at least one pair"),
         error => Problem::bad_value(field, error.to_string()),
@@ -69,7 +69,7 @@ fn refusal(field: &'static str, error: &KeyError) -> Problem {
 }
 
 /// The members of the object in `field`, each with the value that `read` finds in it.
-fn each_pair<T>(
+fn read_pairs<T>(
     field: &'static str,
     json: &RawValue,
     read: impl Fn(&RawValue) -> Result<T, String>,
@@ -88,11 +88,11 @@ fn each_pair<T>(
     typed.collect()
 }
 
-fn of_pair(pair: &RawValue) -> Result<Value, String> {
-    value_or_any(pair)?.ok_or_else(|| "it needs a value".to_owned())
+fn parse_pair_value(pair: &RawValue) -> Result<Value, String> {
+    parse_optional_value(pair)?.ok_or_else(|| "it needs a value".to_owned())
 }
 
-fn value_or_any(pair: &RawValue) -> Result<Option<Value>, String> {
+fn parse_optional_value(pair: &RawValue) -> Result<Option<Value>, String> {
     Value::from_json(pair.get()).map_err(|error| match error {
         // The offset would count from the value, not from the request.
         KeyError::Text { expected, .. } => format!("expected {expected}"),
@@ -110,7 +110,7 @@ pub(crate) fn to_hex(bytes: &[u8]) -> String {
 }
 
 /// The key whose canonical bytes are given in hex digits.
-pub(crate) fn of_hex(text: &str) -> Option<Key> {
+pub(crate) fn parse_hex_key(text: &str) -> Option<Key> {
     Key::parse(Bytes::from(from_hex(text)?)).ok()
 }
 

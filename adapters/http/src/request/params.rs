@@ -3,8 +3,8 @@
 //! `request/params/table.rs` has a row for each field: its type, how it is read, and its description. So a
 //! request lists only the names of its fields, by `requests!` beside its handler.
 
-use crate::request::fields::{RawField, each};
-use crate::request::head::single;
+use crate::request::fields::{RawField, for_each_field};
+use crate::request::head::single_header_text;
 use crate::request::willow_json;
 use crate::response::problem::Problem;
 use http::HeaderMap;
@@ -19,8 +19,8 @@ pub(crate) mod table;
 
 pub(crate) use duration::TtlParam;
 pub(crate) use field_spec::FieldSpec;
-pub(crate) use parsers::{AnyOfStrategy, ROLES, SharingParams, mode_of, selection};
-pub(crate) use table::described;
+pub(crate) use parsers::{AnyOfStrategy, ROLES, SharingParams, effective_selector, resolve_mode};
+pub(crate) use table::find_spec;
 
 /// Fields for which clients should use a header instead, so that no proxy logs them.
 pub(crate) const IN_HEADER: [(&str, &str); 2] =
@@ -61,17 +61,17 @@ impl<F: RequestFields> Params for F {
         let mut fields = Box::<Self>::default();
         for (name, header) in IN_HEADER {
             if F::LIST.contains(&name)
-                && let Some(value) = single(&head.headers, header)?
+                && let Some(value) = single_header_text(&head.headers, header)?
             {
                 let value = RawField::Text(value.into());
                 fields.set(name, Some(header), value).transpose()?;
             }
         }
-        each(head, body, |name, value| {
-            warnings.extend(duration::warning(name, &value, F::DESCRIBED));
+        for_each_field(head, body, |name, value| {
+            warnings.extend(duration::missing_unit_warning(name, &value, F::DESCRIBED));
             warnings.extend(parsers::right_warning(name, &value));
-            let set = if let Some(field) = duration::named_in_ms(name, F::DESCRIBED) {
-                fields.set(field, None, duration::in_ms(name, value)?)
+            let set = if let Some(field) = duration::field_for_ms_alias(name, F::DESCRIBED) {
+                fields.set(field, None, duration::add_ms_unit(name, value)?)
             } else if name == willow_json::CHECKED_PAIRS
                 && F::LIST.contains(&table::key_values.name())
             {
@@ -109,7 +109,7 @@ macro_rules! requests {
                 value: $crate::request::fields::RawField<'_>,
             ) -> $crate::request::params::SetFieldResult {
                 $(if name == $crate::request::params::table::$field.name() {
-                    return Some($crate::request::params::table::$field.put(&mut self.$field, label, value));
+                    return Some($crate::request::params::table::$field.parse_into(&mut self.$field, label, value));
                 })*
                 None
             }
@@ -200,6 +200,6 @@ fn is_stream_wanted(headers: &HeaderMap) -> bool {
 }
 
 /// Reads the position in the header `label`, which has the form of the field `since`.
-pub(crate) fn read_since(label: &'static str, text: &str) -> Result<table::since, Problem> {
-    table::since.read(label, RawField::Text(text.into()))
+pub(crate) fn parse_since_header(label: &'static str, text: &str) -> Result<table::since, Problem> {
+    table::since.parse(label, RawField::Text(text.into()))
 }

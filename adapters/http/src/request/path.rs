@@ -8,13 +8,13 @@ use tenure_core::config::Principal;
 use tenure_host::PublishedConfig;
 
 /// A part of an address, without its escapes.
-pub(crate) fn decoded(part: &str) -> Result<String, Problem> {
+pub(crate) fn percent_decode(part: &str) -> Result<String, Problem> {
     let decoded = unescape(part.as_bytes()).map(Cow::into_owned);
     decoded.map_err(|detail| Problem::bad_value("path", detail))
 }
 
 /// Whether an address belongs to a zone.
-pub(crate) fn is_of_zone(path: &str) -> bool {
+pub(crate) fn is_zone_scoped(path: &str) -> bool {
     let mut areas = ["locks", "tickets", "events", "sessions", "limits", "queues"].iter();
     let address = path.strip_prefix("/v1/").unwrap_or_default();
     areas.any(|area| {
@@ -24,23 +24,26 @@ pub(crate) fn is_of_zone(path: &str) -> bool {
 }
 
 /// The name of a zone in the address, and the address within the zone.
-fn split(path: &str) -> Option<(&str, String)> {
+fn split_zone(path: &str) -> Option<(&str, String)> {
     let (name, rest) = path.strip_prefix("/v1/zones/")?.split_once('/')?;
     let is_split = !name.is_empty() && !rest.is_empty();
     is_split.then(|| (name, format!("/v1/{rest}")))
 }
 
 /// Turns a request for `/v1/zones/{zone}/locks/…` into one for `/v1/locks/…`, in another zone.
-pub(crate) fn enter_zone(config: &PublishedConfig, head: &mut RequestHead) -> Result<(), Problem> {
-    let Some((name, mut address)) = split(head.parts.uri.path()) else {
+pub(crate) fn resolve_zone_prefix(
+    config: &PublishedConfig,
+    head: &mut RequestHead,
+) -> Result<(), Problem> {
+    let Some((name, mut address)) = split_zone(head.parts.uri.path()) else {
         return Ok(());
     };
-    if !is_of_zone(&address) {
+    if !is_zone_scoped(&address) {
         let detail = "a zone has only locks, tickets, events, sessions, limits and queues";
         return Err(Problem::not_found(detail));
     }
-    let name = decoded(name)?;
-    let zone = config.now().shared().zone_named(&name);
+    let name = percent_decode(name)?;
+    let zone = config.current().shared().zone_named(&name);
     let zone = match zone {
         Some(zone) => RequestZone::Known(zone),
         None if head.principal == Principal::Local => {

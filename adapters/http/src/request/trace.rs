@@ -23,7 +23,7 @@ pub(crate) struct TraceIdGenerator(Mutex<Vec<[u8; 16]>>);
 
 impl TraceIdGenerator {
     /// A new ID. If none can be drawn, the request is served without one.
-    fn draw(&self) -> TraceId {
+    fn generate(&self) -> TraceId {
         let mut unused = lock(&self.0);
         if unused.is_empty() {
             unused.resize(IDS_AT_ONCE, [0; 16]);
@@ -36,7 +36,7 @@ impl TraceIdGenerator {
 }
 
 /// The trace to which the client's request belongs.
-fn given(headers: &HeaderMap) -> Option<TraceId> {
+fn parse_traceparent(headers: &HeaderMap) -> Option<TraceId> {
     let mut values = headers.get_all(TRACEPARENT).iter();
     let only = values.next().filter(|_| values.next().is_none())?;
     TraceId::of_traceparent(only.to_str().ok()?)
@@ -58,7 +58,7 @@ impl<'a> TracedRequest<'a> {
     pub(crate) fn new(request: &Request, ids: &TraceIdGenerator, metrics: &'a HttpMetrics) -> Self {
         Self {
             metrics,
-            trace: given(request.headers()).unwrap_or_else(|| ids.draw()),
+            trace: parse_traceparent(request.headers()).unwrap_or_else(|| ids.generate()),
             method: request.method().clone(),
             uri: request.uri().clone(),
             since: clock::now(),
@@ -71,16 +71,16 @@ impl<'a> TracedRequest<'a> {
     }
 
     /// Counts and logs the result of the request, and returns the response with its ID.
-    pub(crate) fn end(mut self, answered: HandlerResult) -> Response {
+    pub(crate) fn finish(mut self, answered: HandlerResult) -> Response {
         let mut response = match answered {
             Ok(response) => response,
-            Err(Problem::Said(failure)) if failure.is_failure() => {
+            Err(Problem::Said(failure)) if failure.is_server_failure() => {
                 self.log_failure(failure.code);
-                failure.response(Some(self.trace))
+                failure.to_response(Some(self.trace))
             }
             Err(problem) => problem.into_response(),
         };
-        self.metrics.count(response.status());
+        self.metrics.count_response(response.status());
         self.answered = Some(response.status());
         if let Ok(name) = HeaderValue::from_bytes(&self.trace.hex_digits()) {
             response.headers_mut().insert(REQUEST_ID, name);
@@ -94,7 +94,7 @@ impl<'a> TracedRequest<'a> {
         let (method, path) = (&self.method, self.uri.path());
         // Supervisors repeat this check all the time, and see its result anyway.
         if path != "/readyz"
-            && let Some(untold) = self.metrics.failures.tell(clock::now())
+            && let Some(untold) = self.metrics.failures.try_log(clock::now())
         {
             tracing::warn!(%request, code, %method, path, untold, "a request failed because of this server or the cluster");
         }
@@ -128,7 +128,7 @@ mod tests {
             .iter()
             .cycle()
             .take(count)
-            .map(TraceIdGenerator::draw);
+            .map(TraceIdGenerator::generate);
         let drawn: BTreeSet<_> = drawn.filter_map(|id| id.named()).collect();
         assert_eq!(drawn.len(), count);
     }

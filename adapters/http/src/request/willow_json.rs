@@ -9,16 +9,16 @@ use serde_json::value::RawValue;
 pub(crate) const CHECKED_PAIRS: &str = "KeyValues";
 
 /// The pairs of a rule check that is the value of `limits`. None if `json` has another form.
-pub(crate) fn checked_pairs(json: &RawValue) -> Option<&RawValue> {
-    let pairs = JsonMembers::of(json).only(CHECKED_PAIRS)?;
-    let JsonMembers(members) = JsonMembers::of(pairs);
+pub(crate) fn rule_check_pairs(json: &RawValue) -> Option<&RawValue> {
+    let pairs = JsonMembers::from_json(json).sole_member(CHECKED_PAIRS)?;
+    let JsonMembers(members) = JsonMembers::from_json(pairs);
     // A pair may have this name too. Its members are no objects.
     let is_pair = |(_, value): &(_, &RawValue)| value.get().starts_with('{');
     members.iter().any(is_pair).then_some(pairs)
 }
 
 /// The `max` for the `Limit` of a rule, in which -1 means none.
-pub(crate) fn max(limit: RawField<'_>) -> RawField<'_> {
+pub(crate) fn convert_rule_limit(limit: RawField<'_>) -> RawField<'_> {
     match limit {
         RawField::Json(raw) if raw.get() == "-1" => RawField::Text("none".into()),
         limit => limit,
@@ -26,7 +26,7 @@ pub(crate) fn max(limit: RawField<'_>) -> RawField<'_> {
 }
 
 /// Whether the selection of a rule is `{}`, which selects every claim.
-pub(crate) fn selects_all(selection: &RawField<'_>) -> bool {
+pub(crate) fn is_select_all(selection: &RawField<'_>) -> bool {
     let is_empty = |JsonMembers(members)| members.is_empty();
     matches!(selection, RawField::Json(raw) if serde_json::from_str(raw.get()).is_ok_and(is_empty))
 }

@@ -54,7 +54,7 @@ pub(crate) use documents;
 
 /// A document of type `kind`, true at `slot`. It describes the current state or contains secrets,
 /// so no cache may store it.
-pub(crate) fn document(
+pub(crate) fn json_response(
     status: StatusCode,
     kind: HeaderValue,
     slot: Option<Slot>,
@@ -67,11 +67,11 @@ pub(crate) fn document(
     if bytes.len() > SMALL_BYTES_MAX {
         bytes.shrink_to_fit(); // the limit of unread answers counts only the length
     }
-    of_kind(status, kind, slot, Body::from(bytes))
+    typed_response(status, kind, slot, Body::from(bytes))
 }
 
-/// Like [`document`], with a body that need not be JSON.
-pub(crate) fn of_kind(
+/// Like [`json_response`], with a body that need not be JSON.
+pub(crate) fn typed_response(
     status: StatusCode,
     kind: HeaderValue,
     slot: Option<Slot>,
@@ -91,7 +91,7 @@ pub(crate) fn of_kind(
 }
 
 /// A response with these headers and no others.
-pub(crate) fn with_headers(
+pub(crate) fn response_with_headers(
     headers: impl IntoIterator<Item = (HeaderName, &'static str)>,
     body: impl Into<Body>,
 ) -> Response {
@@ -104,17 +104,17 @@ pub(crate) fn with_headers(
     response
 }
 
-pub(crate) fn ok(slot: Slot, body: &impl Serialize) -> Response {
-    document(StatusCode::OK, JSON, Some(slot), body)
+pub(crate) fn ok_at_slot(slot: Slot, body: &impl Serialize) -> Response {
+    json_response(StatusCode::OK, JSON, Some(slot), body)
 }
 
 /// A document that does not depend on the log.
-pub(crate) fn plain(body: &impl Serialize) -> Response {
-    document(StatusCode::OK, JSON, None, body)
+pub(crate) fn ok_without_slot(body: &impl Serialize) -> Response {
+    json_response(StatusCode::OK, JSON, None, body)
 }
 
 /// Adds an `ETag`, which the `If-Match` of a change names.
-pub(crate) fn tagged(mut response: Response, tag: u64) -> Response {
+pub(crate) fn with_etag(mut response: Response, tag: u64) -> Response {
     let tag = HeaderValue::from_str(&format!("\"{tag}\""));
     let tag = tag.expect("digits in quotes are a header");
     response.headers_mut().insert(header::ETAG, tag);
@@ -122,7 +122,7 @@ pub(crate) fn tagged(mut response: Response, tag: u64) -> Response {
 }
 
 /// Marks a stale answer as such.
-pub(crate) fn labelled(mut response: Response, is_stale: bool) -> Response {
+pub(crate) fn mark_if_stale(mut response: Response, is_stale: bool) -> Response {
     if is_stale {
         let label = HeaderValue::from_static("true");
         response.headers_mut().insert("tenure-stale", label);
@@ -159,21 +159,21 @@ pub(crate) fn is_default<T: Default + PartialEq>(value: &T) -> bool {
 }
 
 /// A name that a client chose, which need not be UTF-8.
-pub(crate) fn lossy(name: &[u8]) -> Cow<'_, str> {
+pub(crate) fn utf8_lossy(name: &[u8]) -> Cow<'_, str> {
     String::from_utf8_lossy(name)
 }
 
-pub(crate) fn texts(all: &[impl ToString]) -> Vec<String> {
+pub(crate) fn to_strings(all: &[impl ToString]) -> Vec<String> {
     all.iter().map(ToString::to_string).collect()
 }
 
 /// The number of a fence. Zero stands for none.
-pub(crate) fn nonzero(fence: Fence) -> Option<u64> {
+pub(crate) fn nonzero_fence(fence: Fence) -> Option<u64> {
     (fence > Fence::default()).then(|| fence.get())
 }
 
 /// The fence of a claim that holds its lock.
-pub(crate) const fn fence_of(claim: Claim) -> Option<u64> {
+pub(crate) const fn claim_fence(claim: Claim) -> Option<u64> {
     match claim {
         Claim::Grant(fence) => Some(fence.get()),
         Claim::Ticket(_) => None,
@@ -181,7 +181,7 @@ pub(crate) const fn fence_of(claim: Claim) -> Option<u64> {
 }
 
 /// The ticket of a claim that waits.
-pub(crate) fn ticket_of(claim: Claim) -> Option<String> {
+pub(crate) fn claim_ticket(claim: Claim) -> Option<String> {
     match claim {
         Claim::Grant(_) => None,
         Claim::Ticket(ticket) => Some(ticket.to_string()),
@@ -199,9 +199,9 @@ documents! {
 
     /// A holder that blocks a claim, or one that lost a lock which is not free yet.
     struct BlockerBody<'a> of(blocker: &'a Blocker) {
-        holder: Cow<'a, str> = lossy(&blocker.holder),
+        holder: Cow<'a, str> = utf8_lossy(&blocker.holder),
         #[serde(flatten)]
-        mode: ModeBody = ModeBody::of(blocker.mode),
+        mode: ModeBody = ModeBody::from_mode(blocker.mode),
         fence: u64 = blocker.fence.get(),
         /// The holder lost the lock, and no other client gets it for this time.
         lock_delay_remaining_ms?: Option<u64> = blocker.delay_ms,
@@ -209,7 +209,7 @@ documents! {
 }
 
 impl ModeBody {
-    pub(crate) const fn of(mode: Mode) -> Self {
+    pub(crate) const fn from_mode(mode: Mode) -> Self {
         let (permits, capacity) = match mode {
             Mode::Permits { n, capacity } => (Some(n), Some(capacity)),
             Mode::Exclusive

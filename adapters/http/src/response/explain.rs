@@ -4,7 +4,7 @@
 //! have, and that ends the request. So every request that changes something can be explained,
 //! without code of its own.
 
-use crate::response::document::{BlockerBody, documents, ok};
+use crate::response::document::{BlockerBody, documents, ok_at_slot};
 use crate::response::limit_bodies::LimitBody;
 use crate::transport::body::Response;
 use http::request::Parts;
@@ -18,22 +18,22 @@ use tenure_core::query::{DryRun, LimitView};
 use tenure_core::wire::codes;
 
 /// The value of a parameter of the address, if that is `explain` with a boolean.
-fn flag_of(pair: &str) -> Option<bool> {
-    values::flag(pair.strip_prefix("explain=")?)
+fn parse_explain_flag(pair: &str) -> Option<bool> {
+    values::parse_bool(pair.strip_prefix("explain=")?)
 }
 
 /// Removes `explain` from the address of a request that changes something. Returns whether it was true.
-pub(crate) fn take_flag(head: &mut Parts) -> bool {
+pub(crate) fn take_explain_flag(head: &mut Parts) -> bool {
     let Some(query) = head.uri.query().filter(|_| head.method != Method::GET) else {
         return false;
     };
     // If they contradict each other, nothing is changed.
-    let Some(explains) = query.split('&').filter_map(flag_of).max() else {
+    let Some(explains) = query.split('&').filter_map(parse_explain_flag).max() else {
         return false;
     };
     let others: Vec<&str> = query
         .split('&')
-        .filter(|pair| flag_of(pair).is_none())
+        .filter(|pair| parse_explain_flag(pair).is_none())
         .collect();
     let address = format!("{}?{}", head.uri.path(), others.join("&"));
     let Ok(address) = PathAndQuery::try_from(address) else {
@@ -45,7 +45,7 @@ pub(crate) fn take_flag(head: &mut Parts) -> bool {
 }
 
 /// What to ask the node instead. Queries and dry runs are not changed.
-pub(crate) fn instead_of(ask: ClientRequest) -> ClientRequest {
+pub(crate) fn to_dry_run(ask: ClientRequest) -> ClientRequest {
     match ask {
         ClientRequest::Read(_)
         | ClientRequest::Stale(_)
@@ -74,19 +74,19 @@ documents! {
         code?: Option<&'static str> = refusal.map(|refusal| codes::of_refusal(refusal).name),
         detail?: Option<String> = refusal.map(Refusal::to_string),
         holders?: Vec<BlockerBody<'a>> = by.iter().map(BlockerBody::of).collect(),
-        limits?: Vec<LimitBody<'a>> = LimitBody::of_claim(limits),
+        limits?: Vec<LimitBody<'a>> = LimitBody::for_claim(limits),
     }
 }
 
 /// The result that a request would have. `limits` are those that apply to a claim.
-pub(crate) fn dry_run(outcome: DryRun, limits: &[LimitView], slot: Slot) -> Response {
+pub(crate) fn dry_run_response(outcome: DryRun, limits: &[LimitView], slot: Slot) -> Response {
     let (would, position, refusal, by) = match outcome {
         DryRun::Get(_) => ("get", None, None, Vec::new()),
         DryRun::Wait { position, by } => ("wait", Some(position), None, by),
         DryRun::Do { ends } => ("do", None, None, ends),
         DryRun::Fail(refusal) => ("fail", None, Some(refusal.clone()), refusal.into_holders()),
     };
-    ok(
+    ok_at_slot(
         slot,
         &ForecastBody::of(would, position, refusal.as_ref(), &by, limits),
     )

@@ -34,7 +34,7 @@ documents! {
         /// The name of the limit, or of an override as `LIMIT/OVERRIDE`.
         name: &'a str = full.limit(),
         /// The pairs for which it is full.
-        values: String = values_of(&full.counter),
+        values: String = format_counter_pairs(&full.counter),
         max: u32 = full.max,
         /// The permits in use.
         used: u64 = full.used,
@@ -42,7 +42,7 @@ documents! {
 }
 
 /// The pairs of a limit's counter, without the name of the limit.
-fn values_of(counter: &Key) -> String {
+fn format_counter_pairs(counter: &Key) -> String {
     let pairs = counter.pairs();
     let pairs = pairs.iter().filter(|(name, _)| name != LIMIT_NAME);
     let pairs: Vec<_> = pairs.map(|(name, it)| (&**name, it.clone())).collect();
@@ -53,7 +53,7 @@ fn values_of(counter: &Key) -> String {
 
 impl<'a> LimitBody<'a> {
     /// The limits that apply to one claim, with their room and the overrides that replace them.
-    pub(crate) fn of_claim(views: &'a [LimitView]) -> Vec<Self> {
+    pub(crate) fn for_claim(views: &'a [LimitView]) -> Vec<Self> {
         let explained = |view: &'a LimitView| {
             let max = view.max.filter(|_| !view.is_replaced);
             let names = views.iter().map(|other| other.name.as_str());

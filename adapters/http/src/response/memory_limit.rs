@@ -24,7 +24,7 @@ pub(crate) const ZONE_BYTES_MAX: usize = SERVER_BYTES_MAX / 4;
 /// An answer up to this size needs no room: a connection takes as much itself.
 pub(crate) const SMALL_BYTES_MAX: usize = 16 << 10;
 /// How long it may take to get room, and to build the answer again.
-const ROOM_PATIENCE: Duration = Duration::from_secs(5);
+const RESERVE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The room for unread answers. A permit is a byte.
 pub(crate) struct ResponseMemoryLimit {
@@ -41,7 +41,7 @@ pub(crate) trait BufferedResponse {
     fn size(&self) -> usize;
 
     /// Keeps the room until it is sent.
-    fn holding(self, room: Reservation) -> Self;
+    fn with_reservation(self, room: Reservation) -> Self;
 }
 
 impl BufferedResponse for Response {
@@ -49,17 +49,17 @@ impl BufferedResponse for Response {
         usize::try_from(self.body().size_hint().lower()).unwrap_or(usize::MAX)
     }
 
-    fn holding(self, room: Reservation) -> Self {
+    fn with_reservation(self, room: Reservation) -> Self {
         self.map(|body| guarded_body(body, room))
     }
 }
 
-fn permits(bytes: usize) -> u32 {
+fn permits_for_bytes(bytes: usize) -> u32 {
     u32::try_from(bytes.min(ZONE_BYTES_MAX)).unwrap_or(u32::MAX)
 }
 
 /// The error for an answer that finds no room.
-pub(crate) fn no_room() -> Problem {
+pub(crate) fn memory_full_error() -> Problem {
     let detail = "this server holds too many answers that clients have not read: ask for a smaller page, \
                   try again, or use another server";
     Problem::new(codes::BUSY, detail)
@@ -75,7 +75,10 @@ impl ResponseMemoryLimit {
 
     /// Builds an answer that has room. `build` must change nothing, and is told whether an earlier
     /// answer was dropped.
-    pub(crate) async fn admit<T: BufferedResponse, F: Future<Output = Result<T, Problem>>>(
+    pub(crate) async fn build_within_limit<
+        T: BufferedResponse,
+        F: Future<Output = Result<T, Problem>>,
+    >(
         &self,
         zone: ZoneId,
         build: impl Fn(bool) -> F,
@@ -86,42 +89,51 @@ impl ResponseMemoryLimit {
             return Ok(answer);
         }
         if let Some(room) = self.try_reserve(zone, size) {
-            return Ok(answer.holding(room));
+            return Ok(answer.with_reservation(room));
         }
         drop(answer);
         let again = async {
             loop {
                 // The answer may have grown meanwhile.
                 let reserved = size + size / 4;
-                let room = self.reserve(zone, reserved).await.ok_or_else(no_room)?;
+                let room = self
+                    .reserve(zone, reserved)
+                    .await
+                    .ok_or_else(memory_full_error)?;
                 let answer = build(true).await?;
                 size = answer.size();
                 if size <= reserved {
-                    return Ok::<T, Problem>(answer.holding(room));
+                    return Ok::<T, Problem>(answer.with_reservation(room));
                 }
             }
         };
         // Boxed, since few requests come here.
-        let again = Box::pin(clock::timeout(ROOM_PATIENCE, again));
-        again.await.ok_or_else(no_room)?
+        let again = Box::pin(clock::timeout(RESERVE_TIMEOUT, again));
+        again.await.ok_or_else(memory_full_error)?
     }
 
     fn try_reserve(&self, zone: ZoneId, bytes: usize) -> Option<Reservation> {
-        let take = |of: Arc<Semaphore>| of.try_acquire_many_owned(permits(bytes)).ok();
-        let of_zone = take(self.of_zone(zone))?;
+        let take = |of: Arc<Semaphore>| of.try_acquire_many_owned(permits_for_bytes(bytes)).ok();
+        let of_zone = take(self.zone_semaphore(zone))?;
         Some(Arc::new([of_zone, take(Arc::clone(&self.server))?]))
     }
 
     /// Waits for room, in the order of the calls.
     async fn reserve(&self, zone: ZoneId, bytes: usize) -> Option<Reservation> {
-        let (of_zone, of_server) = (self.of_zone(zone), Arc::clone(&self.server));
-        let of_zone = of_zone.acquire_many_owned(permits(bytes)).await.ok()?;
-        let of_server = of_server.acquire_many_owned(permits(bytes)).await.ok()?;
+        let (of_zone, of_server) = (self.zone_semaphore(zone), Arc::clone(&self.server));
+        let of_zone = of_zone
+            .acquire_many_owned(permits_for_bytes(bytes))
+            .await
+            .ok()?;
+        let of_server = of_server
+            .acquire_many_owned(permits_for_bytes(bytes))
+            .await
+            .ok()?;
         Some(Arc::new([of_zone, of_server]))
     }
 
     /// The room of a zone. It exists while answers have a part of it, or wait for one.
-    fn of_zone(&self, zone: ZoneId) -> Arc<Semaphore> {
+    fn zone_semaphore(&self, zone: ZoneId) -> Arc<Semaphore> {
         let mut zones = lock(&self.zones);
         if let Some(room) = zones.get(&zone).and_then(Weak::upgrade) {
             return room;

@@ -1,6 +1,6 @@
 //! Error documents (RFC 9457), with the codes of all protocols.
 
-use crate::response::document::{BlockerBody, PROBLEM, document, documents};
+use crate::response::document::{BlockerBody, PROBLEM, documents, json_response};
 use crate::response::limit_bodies::LimitFullBody;
 use crate::transport::body::Response;
 use http::{HeaderValue, StatusCode, header};
@@ -72,7 +72,7 @@ documents! {
         /// The value of `Sent-After` with which a `late` request is repeated.
         sent_after?: Option<u64> = error.slot.filter(|_| error.code == codes::LATE).map(Slot::get),
         retry_after_ms?: Option<u64> =
-            error.is_worth_a_wait().then_some(u64::from(RETRY_AFTER_S) * 1_000),
+            error.is_retryable_later().then_some(u64::from(RETRY_AFTER_S) * 1_000),
         /// The ID of the failed request in the log.
         request?: Option<String> = request.map(|request| request.to_string()),
         /// Warnings about the request.
@@ -83,7 +83,7 @@ documents! {
 /// The HTTP status of a code. A held lock is 423 and never 408, because proxies retry that by
 /// themselves. A full limit is 423 too: after 429 clients repeat a request with its key, and would get
 /// the same refusal again.
-pub(crate) fn status_of(code: Code) -> StatusCode {
+pub(crate) fn http_status(code: Code) -> StatusCode {
     match code {
         codes::HELD | codes::WAIT_TIMEOUT | codes::LIMITED => StatusCode::LOCKED,
         codes::CANCELLED
@@ -152,7 +152,7 @@ pub(crate) fn status_of(code: Code) -> StatusCode {
 
 /// Escapes line ends and other control characters. A message may repeat a part of the request, and
 /// clients print it.
-fn on_one_line(text: Cow<'static, str>) -> Cow<'static, str> {
+fn escape_control_chars(text: Cow<'static, str>) -> Cow<'static, str> {
     if !text.contains(char::is_control) {
         return text;
     }
@@ -167,8 +167,8 @@ impl ProblemDetails {
     fn new(code: Code, detail: impl Into<Cow<'static, str>>) -> Box<Self> {
         Box::new(Self {
             code,
-            status: status_of(code),
-            detail: on_one_line(detail.into()),
+            status: http_status(code),
+            detail: escape_control_chars(detail.into()),
             field: None,
             holders: Vec::new(),
             position: None,
@@ -182,22 +182,22 @@ impl ProblemDetails {
         })
     }
 
-    fn is_worth_a_wait(&self) -> bool {
+    fn is_retryable_later(&self) -> bool {
         self.status == StatusCode::TOO_MANY_REQUESTS
             || self.status == StatusCode::SERVICE_UNAVAILABLE
     }
 
     /// Whether the cause is the server, and not the request or the lock.
-    pub(crate) fn is_failure(&self) -> bool {
+    pub(crate) fn is_server_failure(&self) -> bool {
         self.code == codes::BUSY || self.status.is_server_error()
     }
 
     /// The response, for a request with this ID in the log.
-    pub(crate) fn response(&self, request: Option<TraceId>) -> Response {
+    pub(crate) fn to_response(&self, request: Option<TraceId>) -> Response {
         let body = ProblemBody::of(self, request);
-        let mut response = document(self.status, PROBLEM, self.slot, &body);
+        let mut response = json_response(self.status, PROBLEM, self.slot, &body);
         let headers = response.headers_mut();
-        if self.is_worth_a_wait() {
+        if self.is_retryable_later() {
             headers.insert(header::RETRY_AFTER, RETRY_AFTER_S.into());
         }
         if self.status == StatusCode::UNAUTHORIZED {
@@ -216,7 +216,7 @@ impl Problem {
     }
 
     /// The log refused the request at `slot`. `position` is the last known one in the queue.
-    pub(crate) fn refused(refusal: Refusal, position: Option<u64>, slot: Slot) -> Self {
+    pub(crate) fn from_refusal(refusal: Refusal, position: Option<u64>, slot: Slot) -> Self {
         let code = codes::of_refusal(&refusal);
         let mut document = ProblemDetails::new(code, refusal.to_string());
         document.slot = Some(slot);
@@ -235,7 +235,7 @@ impl Problem {
     }
 
     /// The log gave no answer.
-    pub(crate) fn failed(failure: &Failure) -> Self {
+    pub(crate) fn from_failure(failure: &Failure) -> Self {
         let mut document = ProblemDetails::new(codes::of_failure(failure), failure.to_string());
         if let Failure::Late { slot } = failure {
             document.slot = Some(*slot);
@@ -246,7 +246,7 @@ impl Problem {
     /// The response, without the ID of the request.
     pub(crate) fn into_response(self) -> Response {
         match self {
-            Self::Said(document) => document.response(None),
+            Self::Said(document) => document.to_response(None),
             Self::Explained(answer) => *answer,
         }
     }
@@ -259,8 +259,7 @@ impl Problem {
         self
     }
 
-    /// Whether it has this code.
-    pub(crate) fn is(&self, code: Code) -> bool {
+    pub(crate) fn has_code(&self, code: Code) -> bool {
         matches!(self, Self::Said(document) if document.code == code)
     }
 
@@ -277,12 +276,12 @@ impl Problem {
         field: impl Into<Cow<'static, str>>,
         detail: impl Into<Cow<'static, str>>,
     ) -> Self {
-        Self::of_field(codes::BAD_VALUE, field, detail)
+        Self::for_field(codes::BAD_VALUE, field, detail)
     }
 
     /// A parameter, field or header is missing.
     pub(crate) fn missing(field: &'static str, detail: &'static str) -> Self {
-        Self::of_field(codes::MISSING, field, detail)
+        Self::for_field(codes::MISSING, field, detail)
     }
 
     /// The request does not accept this parameter or field. `known` are those that it accepts.
@@ -291,16 +290,16 @@ impl Problem {
             [] => "this request takes no parameters".to_owned(),
             known => format!("this request takes {}", known.join(", ")),
         };
-        Self::of_field(codes::UNKNOWN_FIELD, shortened(field), detail)
+        Self::for_field(codes::UNKNOWN_FIELD, truncate_for_message(field), detail)
     }
 
     /// A parameter or field was given twice.
-    pub(crate) fn twice(field: &'static str) -> Self {
-        Self::of_field(codes::BAD_VALUE, field, "it was given twice")
+    pub(crate) fn duplicate_field(field: &'static str) -> Self {
+        Self::for_field(codes::BAD_VALUE, field, "it was given twice")
     }
 
     /// An error about one parameter, field or header.
-    pub(crate) fn of_field(
+    pub(crate) fn for_field(
         code: Code,
         field: impl Into<Cow<'static, str>>,
         detail: impl Into<Cow<'static, str>>,
@@ -329,8 +328,8 @@ impl Problem {
 
     /// No zone has this name.
     pub(crate) fn unknown_zone(name: &str) -> Self {
-        let detail = format!("there is no zone {}", shortened(name));
-        Self::of_field(codes::UNKNOWN_ZONE, "zone", detail)
+        let detail = format!("there is no zone {}", truncate_for_message(name));
+        Self::for_field(codes::UNKNOWN_ZONE, "zone", detail)
     }
 
     /// The address does not support this method, but those in `allow`.
@@ -351,15 +350,15 @@ impl Problem {
     }
 
     /// The invitation has expired.
-    pub(crate) fn invitation_over() -> Self {
+    pub(crate) fn invitation_expired() -> Self {
         let detail = "the invitation has expired: ask for another one";
-        Self::of_field(codes::INVITATION_OVER, "secret", detail)
+        Self::for_field(codes::INVITATION_OVER, "secret", detail)
     }
 
     /// `field` names another fence than the token, or than the rest of the request.
     pub(crate) fn fence_mismatch(field: &'static str) -> Self {
         let detail = format!("{field} names another fence than the rest of the request");
-        Self::of_field(codes::FENCE_MISMATCH, field, detail)
+        Self::for_field(codes::FENCE_MISMATCH, field, detail)
     }
 }
 
@@ -376,6 +375,6 @@ pub(crate) fn refuse_if(
 }
 
 /// Text of a client for an answer, shortened to a useful length.
-fn shortened(text: &str) -> String {
+fn truncate_for_message(text: &str) -> String {
     text.chars().take(64).collect()
 }

@@ -8,7 +8,7 @@
 //! The signing key is derived from the token key. So there is no other secret to distribute, and
 //! all servers sign with the same key.
 
-use crate::response::document::{ModeBody, documents, lossy};
+use crate::response::document::{ModeBody, documents, utf8_lossy};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde::Serialize;
@@ -61,14 +61,14 @@ documents! {
         now: Duration,
     ) {
         iss: String = format!("urn:tenure:cluster:{}", shared.cluster()),
-        sub: Cow<'a, str> = lossy(&held.holder),
+        sub: Cow<'a, str> = utf8_lossy(&held.holder),
         iat: u64 = now.as_secs(),
-        exp: u64 = (now + life_of(held)).as_secs(),
+        exp: u64 = (now + receipt_lifetime(held)).as_secs(),
         zone: &'a str = shared.zones().get(&zone).map_or("", |zone| &zone.name),
         lock: String = verdict.key.to_string(),
         fence: u64 = verdict.fence.get(),
         #[serde(flatten)]
-        mode: ModeBody = ModeBody::of(held.mode),
+        mode: ModeBody = ModeBody::from_mode(held.mode),
         /// The key that the bearer of the receipt must prove to have (RFC 7800).
         cnf?: Option<Confirmation> = bound.map(|key| Confirmation { jwk: Jwk::of(key) }),
     }
@@ -95,25 +95,25 @@ impl ReceiptSigner {
     pub(crate) fn new(key: PrivateKey) -> Self {
         let mut jwk = Jwk::of(&key.public());
         let kid = jwk.thumbprint();
-        let head = part(&JwtHeader::of(&kid));
+        let head = encode_jwt_segment(&JwtHeader::of(&kid));
         jwk.kid = Some(kid);
         Self { key, jwk, head }
     }
 
     /// The receipt of a grant that holds, for a client that showed its token. The token may be
     /// bound to a key.
-    pub(crate) fn receipt(
+    pub(crate) fn issue_receipt(
         &self,
         (shared, zone): (&SharedConfig, ZoneId),
         (verdict, held): (&Verdict, &HolderView),
         bound: Option<&PublicKey>,
     ) -> String {
         let claims = Claims::of(shared, zone, verdict, held, bound, clock::since_1970());
-        self.signed(&self.head, &part(&claims))
+        self.sign_compact(&self.head, &encode_jwt_segment(&claims))
     }
 
     /// The compact form of a JSON Web Signature (RFC 7515, section 7.1).
-    fn signed(&self, head: &str, claims: &str) -> String {
+    fn sign_compact(&self, head: &str, claims: &str) -> String {
         let text = format!("{head}.{claims}");
         let signature = self.key.sign_bytes(text.as_bytes());
         format!("{text}.{}", URL_SAFE_NO_PAD.encode(signature.0))
@@ -121,12 +121,12 @@ impl ReceiptSigner {
 }
 
 /// How long a receipt for this holder is valid.
-fn life_of(held: &HolderView) -> Duration {
+fn receipt_lifetime(held: &HolderView) -> Duration {
     let left = held.remaining_ms.map_or(LIFE_MAX, Duration::from_millis);
     left.min(LIFE_MAX)
 }
 
-fn part(form: &impl Serialize) -> String {
+fn encode_jwt_segment(form: &impl Serialize) -> String {
     let json = serde_json::to_vec(form).expect("it has text for keys, and no map");
     URL_SAFE_NO_PAD.encode(json)
 }
@@ -153,7 +153,7 @@ mod tests {
         );
         let signature = "hgyY0il_MGCjP0JzlnLWG1PPOt7-09PGcvMg3AIbQR6dWbhijcNR4ki4iylGjg5BhVsPt9g7sVvpAr_MuM0KAg";
         assert_eq!(
-            signer.signed(head, text),
+            signer.sign_compact(head, text),
             format!("{head}.{text}.{signature}")
         );
     }

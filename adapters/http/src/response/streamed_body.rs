@@ -21,7 +21,7 @@ struct StreamedBody {
 const ACCEL_BUFFERING: HeaderName = HeaderName::from_static("x-accel-buffering");
 
 /// Extends an answer by the lines that are sent to `more`.
-pub(crate) fn lasting(mut answer: Response, more: mpsc::Receiver<Bytes>) -> Response {
+pub(crate) fn with_streamed_body(mut answer: Response, more: mpsc::Receiver<Bytes>) -> Response {
     let headers = answer.headers_mut();
     headers.insert(ACCEL_BUFFERING, HeaderValue::from_static("no"));
     answer.map(|first| {

@@ -36,7 +36,7 @@ const BUFFER_BYTES_MAX: u32 = 64 << 10;
 pub(crate) const STREAMS_MAX: u32 = 64;
 
 /// The limits of every connection.
-pub(crate) fn protocols() -> auto::Builder<Executor> {
+pub(crate) fn connection_builder() -> auto::Builder<Executor> {
     let mut bound = auto::Builder::new(Executor);
     // A client that closes its end while it waits is gone. Hyper then drops the future of the
     // answer, unless half-closed connections are allowed. If more bytes follow the request, hyper
@@ -59,7 +59,7 @@ pub(crate) fn protocols() -> auto::Builder<Executor> {
 /// false if the client did not speak HTTP.
 ///
 /// The first bytes show the version of HTTP.
-pub(crate) async fn connection(
+pub(crate) async fn serve_connection(
     stream: Stream,
     from: SocketAddr,
     router: Router,
@@ -67,7 +67,7 @@ pub(crate) async fn connection(
 ) -> bool {
     let open = OpenRequests::default();
     let (waits, mut waiting) = RequestCounter::new();
-    let caller = stream.caller().clone();
+    let caller = stream.peer_identity().clone();
     if caller.user() == AuthenticatedUser::Root {
         let from = from.ip();
         tracing::info!(target: "audit", user = "root", %from, "an operator with the token key connected");
@@ -77,15 +77,15 @@ pub(crate) async fn connection(
         let is_http2 = request.version() >= Version::HTTP_2;
         // A claim that searches for its locks must not keep a place while it waits.
         let is_limited = is_http2 && request.method() == Method::GET;
-        let permit = is_limited.then(|| page_limit.for_request());
-        let source = Source::of(caller.clone(), Some(from.ip()))
+        let permit = is_limited.then(|| page_limit.new_permit());
+        let source = Source::new(caller.clone(), Some(from.ip()))
             // With HTTP/2 hyper always continues to read.
-            .counting((!is_http2).then(|| waits.clone()))
-            .limited_by(permit.clone());
+            .with_wait_counter((!is_http2).then(|| waits.clone()))
+            .with_page_permit(permit.clone());
         let (router, request) = (router.clone(), request.map(Body::new));
-        let mut open = open.one_more();
+        let mut open = open.begin_request();
         let keep_place = move |body| match permit {
-            Some(permit) => permit.keep_for(body),
+            Some(permit) => permit.hold_until_sent(body),
             None => body,
         };
         async move {
@@ -96,11 +96,11 @@ pub(crate) async fn connection(
                 open.end();
             }
             let answer = answer.map(keep_place);
-            let on_frame = move |_: &Frame<_>| open.note_activity();
+            let on_frame = move |_: &Frame<_>| open.reset_idle_timer();
             Ok::<_, Infallible>(answer.map(|body| body.inspect_frame(on_frame)))
         }
     });
-    let bound = protocols();
+    let bound = connection_builder();
     let socket = SharedSocket::new(stream);
     let mut served = pin!(bound.serve_connection(socket.clone(), service));
     // An HTTP/2 client is first asked to close the connection, so that a request which is on its
@@ -115,11 +115,11 @@ pub(crate) async fn connection(
                 let error = error.downcast_ref::<hyper::Error>();
                 return !error.is_some_and(hyper::Error::is_parse);
             }
-            () = socket.hung_up(&mut waiting) => {
+            () = socket.wait_for_disconnect(&mut waiting) => {
                 tracing::debug!(%from, "a client disconnected while it waited for a lock");
                 return true;
             }
-            () = open.none_for(timeout) => served.as_mut().graceful_shutdown(),
+            () = open.wait_until_idle(timeout) => served.as_mut().graceful_shutdown(),
         }
         if !open.has_had_any() {
             timeout = timeout.min(UNUSED_CLOSE_TIMEOUT);

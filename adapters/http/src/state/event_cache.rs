@@ -15,10 +15,10 @@ use tenure_rt::sync::OnceCell;
 use tenure_rt::{clock, lock};
 
 /// The maximum number of pages that are kept while listeners wait for them or read them.
-const KEPT: usize = 64;
+const CACHED_PAGES_MAX: usize = 64;
 /// How long a page can be shared. It contains the ages of its events, so later listeners get a new
 /// one.
-const FRESH: Duration = Duration::from_secs(1);
+const PAGE_AGE_MAX: Duration = Duration::from_secs(1);
 
 /// The client and the zone. Other clients may see other locks.
 pub(crate) type ViewerKey = (Identity, ZoneId);
@@ -43,26 +43,26 @@ pub(crate) struct EventText {
 impl EventPageCache {
     /// The page after `from`. If several listeners want it, one request serves them all. Returns
     /// none if that failed; then each of the others sends its own.
-    pub(crate) async fn next(
+    pub(crate) async fn get_or_fetch(
         &self,
         of: &ViewerKey,
         from: &EventQuery,
         ask: impl Future<Output = Option<EventText>>,
     ) -> Option<EventText> {
-        let page = self.shared(of, from);
+        let page = self.shared_entry(of, from);
         let page = page.get_or_try_init(async || ask.await.ok_or(()));
         page.await.ok().cloned()
     }
 
-    fn shared(&self, of: &ViewerKey, from: &EventQuery) -> Arc<OnceCell<EventText>> {
+    fn shared_entry(&self, of: &ViewerKey, from: &EventQuery) -> Arc<OnceCell<EventText>> {
         let mut all = lock(&self.0);
         let is_it = |known: &&SharedPage| known.of == *of && known.from == *from;
         let known = all.iter().rev().find(is_it);
-        if let Some(known) = known.filter(|known| known.is_worth_reading()) {
+        if let Some(known) = known.filter(|known| known.is_reusable()) {
             return Arc::clone(&known.page);
         }
         let page = Arc::default();
-        if all.len() == KEPT {
+        if all.len() == CACHED_PAGES_MAX {
             all.pop_front();
         }
         all.push_back(SharedPage {
@@ -77,9 +77,9 @@ impl EventPageCache {
 impl SharedPage {
     /// Whether listeners can still use this page: they wait for it, or it is new and leads to a
     /// later position.
-    fn is_worth_reading(&self) -> bool {
+    fn is_reusable(&self) -> bool {
         self.page.get().is_none_or(|page| {
-            Some(page.upto) != self.from.after && clock::now().since(page.told) < FRESH
+            Some(page.upto) != self.from.after && clock::now().since(page.told) < PAGE_AGE_MAX
         })
     }
 }
@@ -89,7 +89,7 @@ impl BufferedResponse for EventText {
         self.text.len()
     }
 
-    fn holding(self, room: Reservation) -> Self {
+    fn with_reservation(self, room: Reservation) -> Self {
         let text = guarded_bytes(self.text, room);
         Self { text, ..self }
     }
@@ -102,9 +102,9 @@ mod tests {
     use tenure_core::config::Principal;
     use tenure_core::query::Scope;
 
-    const LOCAL: ViewerKey = client(Principal::Local, None);
+    const LOCAL: ViewerKey = viewer_key(Principal::Local, None);
 
-    const fn client(principal: Principal, on_behalf_of: Option<Box<str>>) -> ViewerKey {
+    const fn viewer_key(principal: Principal, on_behalf_of: Option<Box<str>>) -> ViewerKey {
         let identity = Identity {
             principal,
             on_behalf_of,
@@ -112,7 +112,7 @@ mod tests {
         (identity, ZoneId::new(0))
     }
 
-    fn from(slot: u64) -> EventQuery {
+    fn query_after(slot: u64) -> EventQuery {
         EventQuery {
             of: Scope::Locks {
                 prefix: Bytes::new(),
@@ -123,7 +123,7 @@ mod tests {
         }
     }
 
-    fn told(ago: Duration) -> EventText {
+    fn page_with_age(ago: Duration) -> EventText {
         let now = clock::now().as_nanos();
         EventText {
             text: Bytes::new(),
@@ -138,50 +138,54 @@ mod tests {
         from: &EventQuery,
         page: &Arc<OnceCell<EventText>>,
     ) -> bool {
-        Arc::ptr_eq(&pages.shared(&LOCAL, from), page)
+        Arc::ptr_eq(&pages.shared_entry(&LOCAL, from), page)
     }
 
     #[test]
     fn a_listener_that_comes_a_second_later_gets_its_own_page() {
-        for (ago, is_old) in [(Duration::ZERO, false), (FRESH, true)] {
+        for (ago, is_old) in [(Duration::ZERO, false), (PAGE_AGE_MAX, true)] {
             let pages = EventPageCache::default();
-            let page = pages.shared(&LOCAL, &from(7));
-            assert!(page.set(told(ago)).is_ok());
-            assert_eq!(is_shared(&pages, &from(7), &page), !is_old);
+            let page = pages.shared_entry(&LOCAL, &query_after(7));
+            assert!(page.set(page_with_age(ago)).is_ok());
+            assert_eq!(is_shared(&pages, &query_after(7), &page), !is_old);
         }
     }
 
     #[test]
     fn a_user_hears_nothing_that_another_one_was_told() {
         let pages = EventPageCache::default();
-        let page = pages.shared(&LOCAL, &from(7));
-        let root = client(Principal::Root, None);
-        let alice = client(Principal::Local, Some("alice".into()));
+        let page = pages.shared_entry(&LOCAL, &query_after(7));
+        let root = viewer_key(Principal::Root, None);
+        let alice = viewer_key(Principal::Local, Some("alice".into()));
         for other in [root, alice] {
-            assert!(!Arc::ptr_eq(&pages.shared(&other, &from(7)), &page));
+            assert!(!Arc::ptr_eq(
+                &pages.shared_entry(&other, &query_after(7)),
+                &page
+            ));
         }
     }
 
     #[test]
     fn the_number_of_remembered_pages_is_bounded() {
         let pages = EventPageCache::default();
-        let first = pages.shared(&LOCAL, &from(0));
-        let others = (1..KEPT as u64).map(|slot| pages.shared(&LOCAL, &from(slot)));
-        assert_eq!(others.count(), KEPT - 1);
-        assert!(is_shared(&pages, &from(0), &first));
-        pages.shared(&LOCAL, &from(1000));
-        assert!(!is_shared(&pages, &from(0), &first));
-        assert_eq!(pages.0.lock().unwrap().len(), KEPT);
+        let first = pages.shared_entry(&LOCAL, &query_after(0));
+        let others =
+            (1..CACHED_PAGES_MAX as u64).map(|slot| pages.shared_entry(&LOCAL, &query_after(slot)));
+        assert_eq!(others.count(), CACHED_PAGES_MAX - 1);
+        assert!(is_shared(&pages, &query_after(0), &first));
+        pages.shared_entry(&LOCAL, &query_after(1000));
+        assert!(!is_shared(&pages, &query_after(0), &first));
+        assert_eq!(pages.0.lock().unwrap().len(), CACHED_PAGES_MAX);
     }
 
     /// The request of one listener fails because a queue is full. The others still get their page.
     #[test]
     fn a_failed_request_fails_no_other_listener() {
         let ran = tenure_rt::block_on(async {
-            let (pages, from) = (EventPageCache::default(), from(7));
-            let ask = async |answer| pages.next(&LOCAL, &from, async { answer }).await;
+            let (pages, from) = (EventPageCache::default(), query_after(7));
+            let ask = async |answer| pages.get_or_fetch(&LOCAL, &from, async { answer }).await;
             assert!(ask(None).await.is_none());
-            assert!(ask(Some(told(Duration::ZERO))).await.is_some());
+            assert!(ask(Some(page_with_age(Duration::ZERO))).await.is_some());
         });
         ran.expect("there is a runtime");
     }

@@ -10,7 +10,7 @@ use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 use tenure_core::base::ids::{TraceId, ZoneId};
-use tenure_core::base::limits::REQUEST_PATIENCE;
+use tenure_core::base::limits::REQUEST_TIMEOUT;
 use tenure_core::base::time::HostTime;
 use tenure_core::base::token::PublicKey;
 use tenure_core::collections::sequence_map::SequenceMap;
@@ -24,9 +24,9 @@ use tenure_rt::sync::Notify;
 use tenure_rt::{JoinHandle, clock, lock, select, spawn, yield_now};
 
 /// The pause before a failed release is repeated.
-const AGAIN_PAUSE: Duration = Duration::from_millis(250);
+const RETRY_PAUSE: Duration = Duration::from_millis(250);
 /// How long a client's request waits for its first reply. A node that runs answers earlier.
-const REPLY_TIMEOUT: Duration = REQUEST_PATIENCE.saturating_add(Duration::from_secs(1));
+const REPLY_TIMEOUT: Duration = REQUEST_TIMEOUT.saturating_add(Duration::from_secs(1));
 
 /// While more pages than this wait for the HTTP thread, the node builds no further answers to queries.
 const PAGES_MAX: usize = 4;
@@ -81,13 +81,16 @@ struct ReplySlot {
 
 /// Whether a caller can ask for its grant again if it disconnects before it gets the reply. The
 /// lowest bit of the call's number says so, because this must be known after the call is gone.
-const fn is_kept(number: u64) -> bool {
+const fn is_retryable_call(number: u64) -> bool {
     number & 1 == 1
 }
 
 /// The request that takes back the grant in a reply that no caller took. If the caller can ask for
 /// the grant again, only a lock without a timeout is taken back, after a while.
-fn orphan(number: u64, reply: Option<Box<Reply>>) -> Option<(ZoneId, ClientRequest)> {
+fn undelivered_grant_request(
+    number: u64,
+    reply: Option<Box<Reply>>,
+) -> Option<(ZoneId, ClientRequest)> {
     let Reply::Decided {
         answer: Answer::Granted(grant),
         token: Some(token),
@@ -99,14 +102,14 @@ fn orphan(number: u64, reply: Option<Box<Reply>>) -> Option<(ZoneId, ClientReque
     };
     let ask = match unheard {
         Some(unheard) => ClientRequest::Admin(Admin::Unheard(unheard)),
-        None if is_kept(number) => return None,
-        None => release(Proof::of(&grant, token)),
+        None if is_retryable_call(number) => return None,
+        None => release_all_request(Proof::of(&grant, token)),
     };
     Some((grant.zone, ask))
 }
 
 /// A request that ends a grant, however often it was entered.
-pub(crate) const fn release(proof: Proof) -> ClientRequest {
+pub(crate) const fn release_all_request(proof: Proof) -> ClientRequest {
     ClientRequest::Release { proof, all: true }
 }
 
@@ -141,7 +144,7 @@ impl Gateway {
         let served = Arc::clone(&gateway);
         let sorting = spawn(async move {
             select! { biased;
-                () = sort_mail(&served) => {}
+                () = run_dispatcher(&served) => {}
                 () = time_out_calls(&served.shared) => {}
             }
         });
@@ -150,7 +153,7 @@ impl Gateway {
 
     /// The earliest time at which a request that this thread reads at the moment may have arrived.
     pub(crate) fn earliest_arrival(&self) -> HostTime {
-        self.arrivals.earliest()
+        self.arrivals.earliest_arrival()
     }
 
     /// Sends a request to the node.
@@ -161,14 +164,18 @@ impl Gateway {
         );
         let reply_by = (!may_take_long).then(|| clock::now().plus(REPLY_TIMEOUT));
         let mut call = self.new_call(&request, reply_by);
-        let sent = self.conn.request(call.number, request);
+        let sent = self.conn.try_submit(call.number, request);
         // The host must not hear of a disconnect from a call that it does not know.
         call.is_over = sent.is_err();
         sent.map(|()| call)
     }
 
     /// Sends a request of this server itself, and repeats it while the node is busy.
-    pub(crate) async fn insist(&self, ask: ClientRequest, zone: ZoneId) -> Result<Reply, NoAnswer> {
+    pub(crate) async fn call_with_retry(
+        &self,
+        ask: ClientRequest,
+        zone: ZoneId,
+    ) -> Result<Reply, NoAnswer> {
         let request = Request {
             zone,
             principal: Principal::Itself,
@@ -181,8 +188,8 @@ impl Gateway {
             ask,
         };
         let mut call = self.new_call(&request, None);
-        self.conn.insist(call.number, request).await;
-        call.reply().await
+        self.conn.submit(call.number, request).await;
+        call.next_reply().await
     }
 
     fn new_call(&self, request: &Request, reply_by: Option<HostTime>) -> Call<'_> {
@@ -213,14 +220,15 @@ impl Gateway {
     /// Takes back a grant whose caller disconnected before it got the reply, after the node had sent
     /// it. A lock without a timeout does not end in any other way, so this is repeated until the
     /// log has the request, or the server stops.
-    pub(crate) fn give_back(self: &Arc<Self>, zone: ZoneId, ask: ClientRequest) {
+    pub(crate) fn release_undelivered(self: &Arc<Self>, zone: ZoneId, ask: ClientRequest) {
         let gateway = Arc::clone(self);
         drop(spawn(async move {
-            while let Ok(Reply::Failed(failure)) = gateway.insist(ask.clone(), zone).await {
+            while let Ok(Reply::Failed(failure)) = gateway.call_with_retry(ask.clone(), zone).await
+            {
                 if matches!(failure, Failure::BadProof | Failure::Invalid(_)) {
                     return tracing::error!(%failure, "a grant can't be released, and its client has disconnected");
                 }
-                clock::sleep(AGAIN_PAUSE).await;
+                clock::sleep(RETRY_PAUSE).await;
             }
         }));
     }
@@ -232,7 +240,7 @@ impl Gateway {
 
     /// How many calls wait.
     #[cfg(test)]
-    pub(crate) fn waiting(&self) -> usize {
+    pub(crate) fn pending_count(&self) -> usize {
         lock(&self.shared.calls).waiting.len()
     }
 }
@@ -250,7 +258,7 @@ pub(crate) struct Call<'a> {
 
 impl Call<'_> {
     /// The next reply. After "queued" there is another one.
-    pub(crate) async fn reply(&mut self) -> Result<Reply, NoAnswer> {
+    pub(crate) async fn next_reply(&mut self) -> Result<Reply, NoAnswer> {
         poll_fn(|context| self.poll_reply(context)).await
     }
 
@@ -261,7 +269,7 @@ impl Call<'_> {
         let waiting = calls.waiting.get_mut(self.number);
         let waiting = waiting.expect("a call is known until it is dropped");
         if let Some(reply) = waiting.reply.take() {
-            self.is_over = self.returns || is_last(&reply);
+            self.is_over = self.returns || is_final_reply(&reply);
             return Poll::Ready(Ok(*reply));
         }
         if is_closed {
@@ -277,7 +285,7 @@ impl Call<'_> {
 
     /// Tells the node that the caller will get the answer that its claim waits, and may ask again
     /// at any time. One more reply comes, once the log knows this.
-    pub(crate) fn returns(&mut self) {
+    pub(crate) fn notify_caller_returns(&mut self) {
         self.returns = true;
         lock(&self.shared.mailbox).gone.push((self.number, true));
         self.shared.news.notify_one();
@@ -293,7 +301,9 @@ impl Drop for Call<'_> {
             if !self.returns {
                 mailbox.gone.push((self.number, false));
             }
-            mailbox.orphans.extend(orphan(self.number, reply));
+            mailbox
+                .orphans
+                .extend(undelivered_grant_request(self.number, reply));
             drop(mailbox);
             self.shared.news.notify_one();
         }
@@ -301,7 +311,7 @@ impl Drop for Call<'_> {
 }
 
 /// Whether no other reply follows.
-const fn is_last(reply: &Reply) -> bool {
+const fn is_final_reply(reply: &Reply) -> bool {
     !matches!(
         reply,
         Reply::Decided {
@@ -367,29 +377,29 @@ impl Drop for MailboxSender {
 
 /// Distributes the host's replies, and tells the host which callers disconnected, until the host
 /// stops.
-async fn sort_mail(gateway: &Arc<Gateway>) {
+async fn run_dispatcher(gateway: &Arc<Gateway>) {
     let shared = &gateway.shared;
     let mut mail = Mailbox::default();
     loop {
         shared.news.notified().await;
         // The empty mailbox goes back with its allocations.
         std::mem::swap(&mut *lock(&shared.mailbox), &mut mail);
-        lock(&shared.calls).hand_out(&mut mail);
+        lock(&shared.calls).deliver_replies(&mut mail);
         if mail.is_closed {
             return;
         }
         for (number, returns) in mail.gone.drain(..) {
-            gateway.conn.gone(number, returns).await;
+            gateway.conn.abandon_request(number, returns).await;
         }
         for (zone, ask) in mail.orphans.drain(..) {
-            gateway.give_back(zone, ask);
+            gateway.release_undelivered(zone, ask);
         }
         let pages = std::mem::take(&mut mail.pages);
         if pages > 0 {
             yield_now().await; // the calls encode their pages before more are taken
         }
         if pages > PAGES_MAX {
-            gateway.conn.drained().await;
+            gateway.conn.report_drained().await;
         }
     }
 }
@@ -397,7 +407,7 @@ async fn sort_mail(gateway: &Arc<Gateway>) {
 /// Ends the waits for first replies that are overdue, forever. All calls share its timer.
 async fn time_out_calls(shared: &GatewayState) {
     loop {
-        let next = lock(&shared.calls).time_out(clock::now());
+        let next = lock(&shared.calls).wake_overdue(clock::now());
         clock::sleep_until(next).await;
     }
 }
@@ -405,7 +415,7 @@ async fn time_out_calls(shared: &GatewayState) {
 impl PendingCalls {
     /// Wakes the calls that are overdue. Returns when the next one can be, since all have the same
     /// timeout.
-    fn time_out(&mut self, now: HostTime) -> HostTime {
+    fn wake_overdue(&mut self, now: HostTime) -> HostTime {
         loop {
             let timed = |(number, slot): (u64, &ReplySlot)| Some((number, slot.reply_by?));
             let Some((number, due)) = self.waiting.iter_from(self.first_timed).find_map(timed)
@@ -422,13 +432,14 @@ impl PendingCalls {
     }
 
     /// Gives each reply to its call. A grant whose call is gone becomes an orphan.
-    fn hand_out(&mut self, mail: &mut Mailbox) {
+    fn deliver_replies(&mut self, mail: &mut Mailbox) {
         for (number, reply) in mail.replies.drain(..) {
             if let Some(waiting) = self.waiting.get_mut(number) {
                 (waiting.reply, waiting.reply_by, waiting.is_overdue) = (Some(reply), None, false);
                 waiting.wake();
             } else {
-                mail.orphans.extend(orphan(number, Some(reply)));
+                mail.orphans
+                    .extend(undelivered_grant_request(number, Some(reply)));
             }
         }
         if mail.is_closed {

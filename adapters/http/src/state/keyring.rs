@@ -33,19 +33,19 @@ impl Keyring {
             authority,
             cluster,
             older: None,
-            second: secrets.second(),
-            notaries: notaries(secrets),
+            second: secrets.second_key_role(),
+            notaries: receipt_signers(secrets),
         }
     }
 
     /// The ID of the token keys. It is the same on all servers with the same keys. During a rotation
     /// it consists of two IDs, and the first one is that of the key that signs.
-    pub fn name(&self) -> String {
-        name(&self.notaries)
+    pub fn key_ids(&self) -> String {
+        format_key_ids(&self.notaries)
     }
 
     /// The last step of a rotation of the token key, if there is one.
-    pub(crate) fn rotation(&self) -> Option<&'static str> {
+    pub(crate) fn rotation_step(&self) -> Option<&'static str> {
         self.second.map(|second| match second {
             SecondKeyRole::New => "added",
             SecondKeyRole::Old => "swapped",
@@ -58,20 +58,20 @@ impl Keyring {
     }
 }
 
-fn notaries(secrets: &Secrets) -> Arc<[ReceiptSigner]> {
-    let each = secrets.each();
+fn receipt_signers(secrets: &Secrets) -> Arc<[ReceiptSigner]> {
+    let each = secrets.per_key();
     each.map(|one| ReceiptSigner::new(one.receipt_key()))
         .collect()
 }
 
-fn name(notaries: &[ReceiptSigner]) -> String {
+fn format_key_ids(notaries: &[ReceiptSigner]) -> String {
     let ids: Vec<&str> = notaries.iter().map(ReceiptSigner::key_id).collect();
     ids.join("+")
 }
 
-/// The [`Keyring::name`] of a server with these secrets.
-pub fn name_of(secrets: &Secrets) -> String {
-    name(&notaries(secrets))
+/// The [`Keyring::key_ids`] of a server with these secrets.
+pub fn token_key_ids(secrets: &Secrets) -> String {
+    format_key_ids(&receipt_signers(secrets))
 }
 
 /// The current [`Keyring`], which each request reads anew.
@@ -79,8 +79,7 @@ pub fn name_of(secrets: &Secrets) -> String {
 pub struct SharedKeyring(pub watch::Receiver<Keyring>);
 
 impl SharedKeyring {
-    /// The current data.
-    pub(crate) fn now(&self) -> Keyring {
+    pub(crate) fn current(&self) -> Keyring {
         self.0.borrow().clone()
     }
 }
@@ -94,17 +93,17 @@ impl From<Keyring> for SharedKeyring {
 
 #[cfg(test)]
 mod tests {
-    use super::{Keyring, name_of};
+    use super::{Keyring, token_key_ids};
     use tenure_core::config::KeyHash;
     use tenure_core::node::{SecondKeyRole, Secrets};
 
     #[test]
     fn both_keys_are_named_while_there_are_two_and_the_first_one_signs() {
         let [old, new] = [[7; 32], [8; 32]];
-        let rotated = Secrets::new(new).accepting(SecondKeyRole::Old, old);
+        let rotated = Secrets::new(new).with_second_key(SecondKeyRole::Old, old);
         let keyring = Keyring::new(&rotated, "20cd".into(), None);
-        let [old, new] = [old, new].map(|key| name_of(&Secrets::new(key)));
-        assert_eq!(keyring.name(), format!("{new}+{old}"));
+        let [old, new] = [old, new].map(|key| token_key_ids(&Secrets::new(key)));
+        assert_eq!(keyring.key_ids(), format!("{new}+{old}"));
         assert_eq!(keyring.signer().map(|signer| signer.key_id()), Some(&*new));
         assert_eq!(keyring.notaries.len(), 2);
     }

@@ -28,7 +28,7 @@ impl LivenessProbe {
 
     /// Whether the node has not answered for too long. This returns at once, while the query goes
     /// on in the background.
-    pub(crate) fn is_lost(&self, gateway: &Arc<Gateway>) -> bool {
+    pub(crate) fn is_node_unresponsive(&self, gateway: &Arc<Gateway>) -> bool {
         let now = clock::now();
         if let Some(asked) = *lock(&self.asked) {
             return now.since(asked) >= self.patience;
@@ -37,7 +37,9 @@ impl LivenessProbe {
         let (pulse, gateway) = (self.clone(), Arc::clone(gateway));
         drop(spawn(async move {
             // This server alone answers that query, without a leader or a disk.
-            let answer = gateway.insist(ClientRequest::Servers, ZoneId::new(0)).await;
+            let answer = gateway
+                .call_with_retry(ClientRequest::Servers, ZoneId::new(0))
+                .await;
             if answer.is_ok() {
                 *lock(&pulse.asked) = None;
             }

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Mutex;
-use tenure_core::base::hash::hash64_after;
+use tenure_core::base::hash::hash64_seeded;
 use tenure_core::base::ids::ZoneId;
 use tenure_core::protocol::lock_set::LockSet;
 use tenure_rt::lock;
@@ -19,9 +19,9 @@ pub(crate) struct RoundRobin(Mutex<BTreeMap<u64, usize>>);
 
 impl RoundRobin {
     /// The index of the lock whose turn it is. If `goes_on`, the turn passes to the next lock.
-    pub(crate) fn turn(&self, zone: ZoneId, locks: &LockSet, goes_on: bool) -> usize {
+    pub(crate) fn next_index(&self, zone: ZoneId, locks: &LockSet, goes_on: bool) -> usize {
         let keys = locks.iter().map(|part| part.key.as_bytes());
-        let set = keys.fold(zone.get().into(), hash64_after);
+        let set = keys.fold(zone.get().into(), hash64_seeded);
         let mut turns = lock(&self.0);
         let turn = turns.get(&set).map_or(0, |turn| turn % locks.count());
         if goes_on {
@@ -51,7 +51,10 @@ mod tests {
         let locks = LockSet::alike(keys, Mode::Exclusive).expect("they differ");
         let turns = RoundRobin::default();
         for zone in (0..).map(ZoneId::new).take(2 * SETS_MAX) {
-            assert_eq!([0; 3].map(|_| turns.turn(zone, &locks, true)), [0, 1, 0]);
+            assert_eq!(
+                [0; 3].map(|_| turns.next_index(zone, &locks, true)),
+                [0, 1, 0]
+            );
         }
         assert_eq!(tenure_rt::lock(&turns.0).len(), SETS_MAX);
     }

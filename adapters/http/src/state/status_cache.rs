@@ -18,7 +18,7 @@ struct CachedStatus {
 impl StatusCache {
     /// The result of a round that began after this call, for which `ask` is used if there is none
     /// yet. None only if this server stops.
-    pub(crate) async fn result(
+    pub(crate) async fn get_or_fetch(
         &self,
         ask: impl Future<Output = Box<RawValue>> + Send + 'static,
     ) -> Option<Arc<RawValue>> {

@@ -40,7 +40,7 @@ fn a_field_that_can_not_be_used_is_named() {
         let world = World::real().await;
         for (address, code, field) in cases {
             let got = world.post(address).await;
-            got.is_problem(400, code, Some(field));
+            got.assert_problem(400, code, Some(field));
         }
         let free = world.get("/v1/locks/a").await.json();
         assert_eq!(free["state"], "free", "nothing changed");
@@ -61,12 +61,12 @@ fn a_list_knows_its_bounds() {
             world
                 .get(address)
                 .await
-                .is_problem(400, "bad-value", Some(field));
+                .assert_problem(400, "bad-value", Some(field));
         }
         let got = world.get("/v1/locks?after=a").await;
-        got.is_problem(400, "unknown-field", Some("after"));
+        got.assert_problem(400, "unknown-field", Some("after"));
         let got = world.get("/v1/locks/a?wait=1s").await;
-        got.is_problem(400, "unknown-field", Some("wait"));
+        got.assert_problem(400, "unknown-field", Some("wait"));
     });
 }
 
@@ -76,8 +76,8 @@ fn a_name_of_two_kilobytes_is_refused() {
         let world = World::real().await;
         let address = format!("/v1/locks/{}", "n".repeat(2048));
         for method in [M::GET, M::POST, M::PATCH, M::DELETE] {
-            let got = world.ask(method, &address, &[], "").await;
-            got.is_problem(400, "bad-value", Some("path"));
+            let got = world.request(method, &address, &[], "").await;
+            got.assert_problem(400, "bad-value", Some("path"));
             assert!(
                 got.text.contains("2048 bytes; the maximum is 1024"),
                 "{}",
@@ -171,21 +171,23 @@ fn a_slip_in_a_body_is_named() {
     test(async move {
         let world = World::real().await;
         for (kind, body, field) in SLIPS {
-            let got = world.ask(M::POST, "/v1/locks", &[kind], body).await;
-            got.is_problem(400, "bad-value", Some(field));
+            let got = world.request(M::POST, "/v1/locks", &[kind], body).await;
+            got.assert_problem(400, "bad-value", Some(field));
         }
         for value in NO_VALUES {
             let body = format!(r#"{{"key_values":{{"a":{value}}}}}"#);
-            let got = world.ask(M::POST, "/v1/locks", &[JSON], &body).await;
-            got.is_problem(400, "bad-value", Some("key_values.a"));
+            let got = world.request(M::POST, "/v1/locks", &[JSON], &body).await;
+            got.assert_problem(400, "bad-value", Some("key_values.a"));
         }
         for (kind, body) in [(JSON, r#"{"hodler":"a"}"#), (FORM, "hodler=a")] {
-            let got = world.ask(M::POST, "/v1/locks/a", &[kind], body).await;
-            got.is_problem(400, "unknown-field", Some("hodler"));
+            let got = world.request(M::POST, "/v1/locks/a", &[kind], body).await;
+            got.assert_problem(400, "unknown-field", Some("hodler"));
         }
         let text = "content-type: text/plain";
-        let got = world.ask(M::POST, "/v1/locks/a", &[text], "holder=a").await;
-        got.is_problem(415, "unsupported-media-type", Some("Content-Type"));
+        let got = world
+            .request(M::POST, "/v1/locks/a", &[text], "holder=a")
+            .await;
+        got.assert_problem(415, "unsupported-media-type", Some("Content-Type"));
     });
 }
 
@@ -212,7 +214,7 @@ fn every_type_of_pair_is_read() {
             let body = format!(
                 r#"{{"mode":"shared","key_values":{{"a":{{"type":"{kind}","value":{value}}}}}}}"#
             );
-            let got = world.ask(M::POST, "/v1/locks", &[JSON], &body).await;
+            let got = world.request(M::POST, "/v1/locks", &[JSON], &body).await;
             assert_eq!(got.status, 200, "{}", got.text);
             assert_eq!(got.str("lock"), format!("{{a={text}}}"));
         }
@@ -224,16 +226,16 @@ fn bodies_and_heads_have_bounds() {
     test(async {
         let world = World::real().await;
         let body = "x".repeat((64 << 10) + 1);
-        let got = world.ask(M::POST, "/v1/locks/a", &[FORM], &body).await;
-        got.is_problem(413, "too-long", Some("body"));
+        let got = world.request(M::POST, "/v1/locks/a", &[FORM], &body).await;
+        got.assert_problem(413, "too-long", Some("body"));
         let header = format!("x-filler: {}", "x".repeat(16 << 10));
-        let got = world.ask(M::POST, "/v1/locks/a", &[&header], "").await;
-        got.is_problem(431, "too-long", Some("head"));
+        let got = world.request(M::POST, "/v1/locks/a", &[&header], "").await;
+        got.assert_problem(431, "too-long", Some("head"));
         let address = format!("/v1/locks/a?holder={}", "x".repeat(16 << 10));
         world
             .post(&address)
             .await
-            .is_problem(414, "too-long", Some("address"));
+            .assert_problem(414, "too-long", Some("address"));
     });
 }
 
@@ -247,15 +249,15 @@ fn a_key_of_a_caller_has_bounds() {
             for method in [M::POST, M::DELETE, M::PATCH] {
                 let token = format!("lock-token: 1.{}", "ab".repeat(32));
                 let headers = [header, token.as_str()];
-                let got = world.ask(method, "/v1/locks/a", &headers, "").await;
-                got.is_problem(400, "bad-value", Some("Idempotency-Key"));
+                let got = world.request(method, "/v1/locks/a", &headers, "").await;
+                got.assert_problem(400, "bad-value", Some("Idempotency-Key"));
             }
         }
         let twice = ["idempotency-key: a", "idempotency-key: b"];
-        let got = world.ask(M::POST, "/v1/locks/a", &twice, "").await;
-        got.is_problem(400, "bad-value", Some("Idempotency-Key"));
+        let got = world.request(M::POST, "/v1/locks/a", &twice, "").await;
+        got.assert_problem(400, "bad-value", Some("Idempotency-Key"));
         let longest = format!("idempotency-key: {}", "k".repeat(255));
-        let got = world.ask(M::POST, "/v1/locks/a", &[&longest], "").await;
+        let got = world.request(M::POST, "/v1/locks/a", &[&longest], "").await;
         assert_eq!(got.status, 200);
     });
 }
@@ -274,12 +276,15 @@ fn methods_and_addresses_that_are_not_there_are_said_so() {
             (M::POST, "/healthz", "GET"),
             (M::POST, "/readyz", "GET"),
         ] {
-            let got = world.ask(method, address, &[], "").await;
-            got.is_problem(405, "method-not-allowed", None);
+            let got = world.request(method, address, &[], "").await;
+            got.assert_problem(405, "method-not-allowed", None);
             assert_eq!(got.header("allow"), allow);
         }
         for address in ["/v1", "/v1/lock/a", "/v2/locks/a"] {
-            world.get(address).await.is_problem(404, "not-found", None);
+            world
+                .get(address)
+                .await
+                .assert_problem(404, "not-found", None);
         }
     });
 }
@@ -296,7 +301,7 @@ fn where_the_log_says_nothing_the_outcome_is_told_as_it_is() {
         for (failure, status, code, outcome, says_when) in failures {
             let world = World::scripted(vec![vec![Reply::Failed(failure)]]).await;
             let got = world.post("/v1/locks/a").await;
-            got.is_problem(status, code, None);
+            got.assert_problem(status, code, None);
             assert_eq!(got.json()["outcome"], outcome);
             assert_eq!(got.headers.contains_key("retry-after"), says_when);
             assert_eq!(got.json()["retry_after_ms"].is_number(), says_when);
@@ -323,7 +328,7 @@ fn a_client_is_not_told_to_come_back_before_the_log_knows() {
     test(async {
         let world = World::scripted(vec![vec![queued()]]).await;
         let key = ["idempotency-key: k"];
-        let asked = world.ask(M::POST, "/v1/locks/a?wait=20s&async=true", &key, "");
+        let asked = world.request(M::POST, "/v1/locks/a?wait=20s&async=true", &key, "");
         let got = clock::timeout(Duration::from_millis(200), asked).await;
         assert!(got.is_none(), "{got:?}");
     });
@@ -338,12 +343,14 @@ fn the_timeout_of_the_handler_reports_the_position_and_never_refuses() {
         assert_eq!((got.status.as_u16(), got.text.as_str()), (202, told));
         assert_eq!(got.header("lock-index"), "9");
         let key = ["idempotency-key: k"];
-        let got = world.ask(M::POST, "/v1/locks/a?wait=20ms", &key, "").await;
+        let got = world
+            .request(M::POST, "/v1/locks/a?wait=20ms", &key, "")
+            .await;
         assert_eq!(
             (got.status.as_u16(), &got.json()["kept"]),
             (202, &true.into())
         );
-        assert_eq!(world.gateway.waiting(), 0);
+        assert_eq!(world.gateway.pending_count(), 0);
     });
 }
 
@@ -354,21 +361,21 @@ fn a_server_that_stops_leaves_no_client_waiting() {
         let world = Arc::new(world);
         let ask = |method| {
             let world = Arc::clone(&world);
-            spawn(async move { world.ask(method, "/v1/locks/a", &[], "").await })
+            spawn(async move { world.request(method, "/v1/locks/a", &[], "").await })
         };
         let (change, question) = (ask(M::POST), ask(M::GET));
-        while world.gateway.waiting() < 2 {
+        while world.gateway.pending_count() < 2 {
             yield_now().await;
         }
         world.sender.stop().await;
         let change = change.await.expect("it runs");
-        change.is_problem(500, "outcome-unknown", None);
+        change.assert_problem(500, "outcome-unknown", None);
         let question = question.await.expect("it runs");
-        question.is_problem(503, "no-quorum", None);
+        question.assert_problem(503, "no-quorum", None);
         world
             .get("/healthz")
             .await
-            .is_problem(503, "no-quorum", None);
+            .assert_problem(503, "no-quorum", None);
     });
 }
 
@@ -377,14 +384,16 @@ fn what_is_in_conflict_is_refused_and_not_passed_over() {
     test(async {
         let world = World::real().await;
         let headers = ["if-match: \"17\""];
-        let written = world.ask(M::POST, "/v1/locks/a:write?value=x", &headers, "");
-        written.await.is_problem(400, "bad-value", Some("If-Match"));
+        let written = world.request(M::POST, "/v1/locks/a:write?value=x", &headers, "");
+        written
+            .await
+            .assert_problem(400, "bad-value", Some("If-Match"));
         let got = world.post("/v1/locks/a?overlap=true").await;
-        got.is_problem(400, "bad-value", Some("overlap"));
+        got.assert_problem(400, "bad-value", Some("overlap"));
         let got = world.get("/v1/locks/a?explain=true").await;
-        got.is_problem(400, "unknown-field", Some("explain"));
+        got.assert_problem(400, "unknown-field", Some("explain"));
         let got = world.post("/v1/locks/a?explain=maybe").await;
-        got.is_problem(400, "unknown-field", Some("explain"));
+        got.assert_problem(400, "unknown-field", Some("explain"));
         let got = world.post("/v1/locks/a?explain=true&expires=0").await;
         assert_eq!(got.status, 400, "{}", got.text);
         let found = world.post("/v1/locks?any=first&prefix=a").await;
@@ -415,7 +424,7 @@ fn a_search_finds_what_may_be_had() {
 fn a_cursor_is_good_for_its_own_list_alone() {
     test(async {
         let world = World::real().await;
-        let made = world.ask(M::PUT, "/v1/zones/b?locks=9", &[], "").await;
+        let made = world.request(M::PUT, "/v1/zones/b?locks=9", &[], "").await;
         assert_eq!(made.status, 200, "{}", made.text);
         for zone in ["", "zones/b/"] {
             for lock in ["a", "b", "c"] {
@@ -432,7 +441,7 @@ fn a_cursor_is_good_for_its_own_list_alone() {
             "tickets?",
         ] {
             let got = world.get(&format!("/v1/{other}cursor={cursor}")).await;
-            got.is_problem(400, "bad-value", Some("cursor"));
+            got.assert_problem(400, "bad-value", Some("cursor"));
         }
         let address = format!("/v1/locks?cursor={cursor}&stale=true&limit=2");
         let rest = world.get(&address).await.json();
@@ -451,7 +460,7 @@ fn pages_by_the_length_of_queues_skip_no_lock_while_these_change() {
             for number in 0..waits {
                 let key = format!("idempotency-key: {lock}{number}");
                 let address = format!("/v1/locks/{lock}?wait=60s&async=true");
-                let got = world.ask(M::POST, &address, &[&key], "").await;
+                let got = world.request(M::POST, &address, &[&key], "").await;
                 assert_eq!(got.status, 202, "{}", got.text);
                 tickets.push(got.json()["ticket"].as_str().map(str::to_owned));
             }
@@ -467,7 +476,7 @@ fn pages_by_the_length_of_queues_skip_no_lock_while_these_change() {
             cursor = format!("&cursor={next}");
             for ticket in tickets.drain(..).skip(1).flatten() {
                 let address = format!("/v1/tickets/{ticket}");
-                let got = world.ask(M::DELETE, &address, &[], "").await;
+                let got = world.request(M::DELETE, &address, &[], "").await;
                 assert_eq!(got.status, 200, "{}", got.text);
             }
         }

@@ -9,7 +9,7 @@ async fn claim(world: &World, query: &str, body: &str) -> TestResponse {
         format!("/v1/locks?{query}"),
         "content-type: application/json",
     );
-    world.ask(M::POST, &address, &[json], body).await
+    world.request(M::POST, &address, &[json], body).await
 }
 
 #[test]
@@ -29,16 +29,16 @@ fn a_claim_with_a_wrong_signature_takes_nothing() {
             signed(&key, r#""a" shared"#) + "&explain=true",
         ] {
             let got = world.post(&format!("/v1/locks/a?{wrong}")).await;
-            got.is_problem(403, "bad-proof", None);
+            got.assert_problem(403, "bad-proof", None);
         }
         let right = signed(&key, r#""a" exclusive"#);
         let (_, signature) = right.split_once('&').expect("it has both");
         let got = world.post(&format!("/v1/locks/a?{signature}")).await;
-        got.is_problem(400, "missing", Some("public_key"));
+        got.assert_problem(400, "missing", Some("public_key"));
         let got = world
             .post(&format!("/v1/locks?any=first&prefix=a&{right}"))
             .await;
-        got.is_problem(400, "bad-value", Some("signature"));
+        got.assert_problem(400, "bad-value", Some("signature"));
         assert_eq!(world.get("/v1/locks/a").await.str("state"), "free");
 
         let several = r#"{"all":[{"lock":"c","mode":"shared"},{"lock":"b"}]}"#;
@@ -73,7 +73,10 @@ fn claims_in_round_robin_begin_at_each_lock_in_turn() {
             let (lock, token) = (got.str("lock"), format!("Lock-Token: {}", got.str("token")));
             let address = format!("/v1/locks/{lock}");
             assert_eq!(
-                world.ask(M::DELETE, &address, &[&token], "").await.status,
+                world
+                    .request(M::DELETE, &address, &[&token], "")
+                    .await
+                    .status,
                 200
             );
             taken += &lock;

@@ -4,7 +4,7 @@ use super::test_server::{World, test};
 use http::Method;
 
 async fn patch(world: &World, address: &str, headers: &[&str]) -> (u16, String) {
-    let got = world.ask(Method::PATCH, address, headers, "").await;
+    let got = world.request(Method::PATCH, address, headers, "").await;
     (got.status.as_u16(), got.text)
 }
 
@@ -102,7 +102,7 @@ fn the_target_of_a_leader_transfer_must_be_a_member() {
 fn a_zone_is_made_and_bounded() {
     test(async {
         let world = World::real().await;
-        let put = |address: &'static str| world.ask(Method::PUT, address, &[], "");
+        let put = |address: &'static str| world.request(Method::PUT, address, &[], "");
         assert_eq!(put("/v1/zones/prod?locks=5").await.status.as_u16(), 200);
         assert_eq!(
             put("/v1/zones/prod?locks=none&tickets=2")
@@ -140,7 +140,7 @@ fn a_zone_has_locks_of_its_own() {
     test(async {
         let world = World::real().await;
         let put = world
-            .ask(Method::PUT, "/v1/zones/prod?locks=9", &[], "")
+            .request(Method::PUT, "/v1/zones/prod?locks=9", &[], "")
             .await;
         assert_eq!(put.status.as_u16(), 200, "{}", put.text);
         let mine = world.post("/v1/zones/prod/locks/deploy/x?holder=ann").await;
@@ -151,20 +151,25 @@ fn a_zone_has_locks_of_its_own() {
         assert_eq!(listed["locks"][0]["holders"][0]["holder"], "ann");
         let verify = "/v1/zones/prod/locks/deploy/x:verify?receipt=true";
         let token = format!("Lock-Token: {}", mine.str("token"));
-        let held = world.ask(Method::POST, verify, &[&token], "").await;
+        let held = world.request(Method::POST, verify, &[&token], "").await;
         assert_eq!(held.json()["held"], true, "{}", held.text);
         // The token is not valid in the other zone.
         let release = |zone: &str| format!("/v1{zone}/locks/deploy/x");
-        let got = world.ask(Method::DELETE, &release(""), &[&token], "").await;
-        got.is_problem(403, "bad-proof", None);
         let got = world
-            .ask(Method::DELETE, &release("/zones/prod"), &[&token], "")
+            .request(Method::DELETE, &release(""), &[&token], "")
+            .await;
+        got.assert_problem(403, "bad-proof", None);
+        let got = world
+            .request(Method::DELETE, &release("/zones/prod"), &[&token], "")
             .await;
         assert_eq!(got.status.as_u16(), 200, "{}", got.text);
         let got = world.get("/v1/zones/no/locks/a").await;
-        got.is_problem(404, "unknown-zone", Some("zone"));
+        got.assert_problem(404, "unknown-zone", Some("zone"));
         for nowhere in ["/v1/zones/prod/config", "/v1/zones/prod/locksmith"] {
-            world.get(nowhere).await.is_problem(404, "not-found", None);
+            world
+                .get(nowhere)
+                .await
+                .assert_problem(404, "not-found", None);
         }
     });
 }

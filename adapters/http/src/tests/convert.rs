@@ -10,7 +10,7 @@ async fn convert(world: &World, said: &str, token: &str, headers: &[&str]) -> Te
     let token = format!("lock-token: {token}");
     let headers = [&[&*token], headers].concat();
     let address = format!("/v1/locks/a?{said}");
-    world.ask(M::PATCH, &address, &headers, "").await
+    world.request(M::PATCH, &address, &headers, "").await
 }
 
 #[test]
@@ -34,7 +34,7 @@ fn a_grant_is_converted() {
         assert_eq!(again.str("token"), more.str("token"));
         assert_eq!(again.json()["replayed"], true);
         let old = convert(&world, "ttl=60s", &token, &[]).await;
-        old.is_problem(409, "not-held", None);
+        old.assert_problem(409, "not-held", None);
 
         let token = more.str("token");
         for (said, field) in [
@@ -43,7 +43,7 @@ fn a_grant_is_converted() {
             ("permits=2&capacity=1", "permits"),
         ] {
             let got = convert(&world, said, &token, &[]).await;
-            got.is_problem(400, "bad-value", Some(field));
+            got.assert_problem(400, "bad-value", Some(field));
         }
     });
 }
@@ -55,7 +55,7 @@ fn the_second_of_two_deadlocking_conversions_is_refused() {
         let alice = world.post("/v1/locks/a?mode=shared&holder=alice").await;
         let bob = world.post("/v1/locks/a?mode=shared&holder=bob").await;
         let held = convert(&world, "mode=exclusive", &alice.str("token"), &[]).await;
-        held.is_problem(423, "held", None);
+        held.assert_problem(423, "held", None);
         assert_eq!(held.json()["holders"][0]["holder"], "bob");
         let waits = spawn({
             let (world, token) = (Arc::clone(&world), alice.str("token"));
@@ -64,10 +64,12 @@ fn the_second_of_two_deadlocking_conversions_is_refused() {
         world.wait_for_queue("/v1/locks/a", 1).await;
         let token = bob.str("token");
         let stuck = convert(&world, "mode=exclusive&wait=20s", &token, &[]).await;
-        stuck.is_problem(409, "upgrade-deadlock", None);
+        stuck.assert_problem(409, "upgrade-deadlock", None);
         assert_eq!(stuck.json()["holders"][0]["holder"], "alice");
         let header = format!("lock-token: {token}");
-        world.ask(M::DELETE, "/v1/locks/a", &[&header], "").await;
+        world
+            .request(M::DELETE, "/v1/locks/a", &[&header], "")
+            .await;
         let got = waits.await.expect("it runs");
         assert_eq!((got.status.as_u16(), &*got.str("holder")), (200, "alice"));
         assert!(got.json()["fence"].as_u64() > bob.json()["fence"].as_u64());

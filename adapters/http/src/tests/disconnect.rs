@@ -1,6 +1,6 @@
 //! Clients that disconnect, whatever they sent before, and the locks that they got meanwhile.
 
-use super::sockets::{hear, say, serve_at_free_port};
+use super::sockets::{read_until, send_text, serve_at_free_port};
 use super::test_server::{World, test, token};
 use bytes::{Bytes, BytesMut};
 use http::Method as M;
@@ -34,9 +34,9 @@ fn a_caller_that_sent_more_and_hangs_up_leaves_the_queue() {
         let pipelined = "GET /healthz HTTP/1.1\r\nHost: x\r\n\r\n";
         for more in ["\n", pipelined, &pipelined.repeat(100)] {
             let mut stream = Stream::connect(address).await.expect("it listens");
-            say(&mut stream, WAITS).await;
+            send_text(&mut stream, WAITS).await;
             world.wait_for_queue(LOCK, 1).await;
-            say(&mut stream, more).await;
+            send_text(&mut stream, more).await;
             // The client is connected, and still waits.
             let mut heard = BytesMut::new();
             let soon = clock::timeout(Duration::from_millis(50), stream.read(&mut heard));
@@ -55,17 +55,17 @@ fn what_came_behind_a_wait_is_answered_after_it() {
         let address = serve_at_free_port(&world).await;
         let held = world.post(LOCK).await;
         let mut stream = Stream::connect(address).await.expect("it listens");
-        say(&mut stream, WAITS).await;
+        send_text(&mut stream, WAITS).await;
         world.wait_for_queue(LOCK, 1).await;
         let count = 200;
         for number in 0..count {
             let next = format!("GET /v1/locks/{number} HTTP/1.1\r\nHost: x\r\n\r\n");
-            say(&mut stream, &next).await;
+            send_text(&mut stream, &next).await;
         }
         let header = format!("lock-token: {}", held.str("token"));
-        world.ask(M::DELETE, LOCK, &[&header], "").await;
+        world.request(M::DELETE, LOCK, &[&header], "").await;
         let all = |text: &str| text.matches("HTTP/1.1 200").count() == 1 + count;
-        let heard = hear(&mut stream, all).await;
+        let heard = read_until(&mut stream, all).await;
         let last = format!("\"lock\":\"{}\"", count - 1);
         assert!(heard.contains(&last), "{heard}");
     });
@@ -78,7 +78,7 @@ fn a_caller_that_sends_without_end_while_it_waits_is_hung_up_on() {
         let address = serve_at_free_port(&world).await;
         assert_eq!(world.post(LOCK).await.status, 200);
         let mut stream = Stream::connect(address).await.expect("it listens");
-        say(&mut stream, WAITS).await;
+        send_text(&mut stream, WAITS).await;
         world.wait_for_queue(LOCK, 1).await;
         // The server may close the connection while the client writes.
         drop(stream.write_all(&mut BytesMut::zeroed(256 << 10)).await);
@@ -94,11 +94,11 @@ fn a_caller_that_has_said_all_is_answered() {
         let world = World::real().await;
         let address = serve_at_free_port(&world).await;
         let mut stream = Stream::connect(address).await.expect("it listens");
-        say(&mut stream, &format!("{WAITS}\n")).await;
+        send_text(&mut stream, &format!("{WAITS}\n")).await;
         let mut stream = TokioIo::new(stream);
         let ended = poll_fn(|context| Pin::new(&mut stream).poll_shutdown(context));
         ended.await.expect("it is connected");
-        let answer = hear(&mut stream.into_inner(), |text| text.ends_with("}\n")).await;
+        let answer = read_until(&mut stream.into_inner(), |text| text.ends_with("}\n")).await;
         assert!(answer.starts_with("HTTP/1.1 200 "), "{answer}");
     });
 }
@@ -115,7 +115,7 @@ fn a_conversion_that_no_caller_heard_of_is_not_given_back() {
             let header = format!("lock-token: {}", held.str("token"));
             let headers = [&*header];
             let more = format!("{lock}?mode=exclusive");
-            let mut request = pin!(world.ask(M::PATCH, &more, &headers, ""));
+            let mut request = pin!(world.request(M::PATCH, &more, &headers, ""));
             for _ in 0..turns {
                 let polled = poll_fn(|context| Poll::Ready(request.as_mut().poll(context)));
                 if polled.await.is_ready() {
@@ -124,7 +124,7 @@ fn a_conversion_that_no_caller_heard_of_is_not_given_back() {
                 yield_now().await;
             }
             // This drops the previous request.
-            request.set(world.ask(M::PATCH, &more, &[], ""));
+            request.set(world.request(M::PATCH, &more, &[], ""));
             for _ in 0..10 {
                 let now = world.get(&lock).await.json();
                 assert_eq!(now["state"], "held", "gone after {turns} turns");
@@ -189,7 +189,7 @@ fn what_could_not_be_given_back_is_tried_again() {
             ];
             let world = World::scripted(replies).await;
             let count = async |series: &str, count| {
-                while world.measured(series).await < count {
+                while world.metric(series).await < count {
                     clock::sleep(Duration::from_millis(2)).await;
                 }
             };
@@ -211,7 +211,7 @@ fn what_could_not_be_given_back_is_tried_again() {
             let tried = clock::timeout(Duration::from_secs(20), count(&series, 3.0));
             assert!(tried.await.is_some(), "it was given up");
             let next = world.post(LOCK).await;
-            next.is_problem(429, "busy", None);
+            next.assert_problem(429, "busy", None);
         }
     });
 }
@@ -223,14 +223,14 @@ fn a_server_whose_node_hangs_is_not_well() {
         // The query to the node starts now, and may take some time.
         assert_eq!(hangs.get("/healthz").await.status, 200);
         let got = hangs.get("/healthz").await;
-        got.is_problem(503, "not-ready", None);
+        got.assert_problem(503, "not-ready", None);
 
         // One of three servers, without the others. A restart would not help it.
-        let lonely = World::of_servers(3).await;
+        let lonely = World::with_servers(3).await;
         for _ in 0..3 {
             assert_eq!(lonely.get("/healthz").await.status, 200);
             let answered = clock::timeout(Duration::from_secs(20), async {
-                while lonely.gateway.waiting() > 0 {
+                while lonely.gateway.pending_count() > 0 {
                     clock::sleep(Duration::from_millis(2)).await;
                 }
             });

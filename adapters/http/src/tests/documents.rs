@@ -4,8 +4,8 @@ use super::test_server::{bytes_of, token};
 use crate::handlers::lock_bodies::{self, LocksBody, ReleasedBody, RenewedBody, WrittenBody};
 use crate::handlers::{cluster, health};
 use crate::request::cursor::Cursors;
-use crate::response::document::ok;
-use crate::response::problem::{Problem, status_of};
+use crate::response::document::ok_at_slot;
+use crate::response::problem::{Problem, http_status};
 use crate::transport::body::Response;
 use bytes::Bytes;
 use std::fmt::Write;
@@ -56,7 +56,7 @@ fn blocker() -> Blocker {
 }
 
 /// A lock that its holder lost a moment ago.
-fn lost() -> LockView {
+fn lost_lock() -> LockView {
     let lost = Blocker {
         delay_ms: Some(9_000),
         ..blocker()
@@ -69,7 +69,7 @@ fn lost() -> LockView {
 }
 
 /// A lock with a value that its holder wrote.
-fn written(value: Bytes) -> LockView {
+fn lock_with_value(value: Bytes) -> LockView {
     let card = MetadataView {
         version: Version::new(4097),
         value,
@@ -115,7 +115,7 @@ fn view() -> LockView {
     }
 }
 
-fn word() -> TokenText {
+fn token_text() -> TokenText {
     TokenText {
         fence: grant().fence,
         token: token(0xab),
@@ -147,23 +147,23 @@ fn granted() -> Vec<(&'static str, Response)> {
     vec![
         (
             "granted",
-            lock_bodies::granted((&grant(), &word()), (None, None), SLOT, Vec::new()),
+            lock_bodies::grant_response((&grant(), &token_text()), (None, None), SLOT, Vec::new()),
         ),
         (
             "granted, to a session",
-            lock_bodies::granted((&entered, &word()), (None, None), SLOT, Vec::new()),
+            lock_bodies::grant_response((&entered, &token_text()), (None, None), SLOT, Vec::new()),
         ),
         (
             "granted, static",
-            lock_bodies::granted((&fixed, &word()), (None, None), SLOT, Vec::new()),
+            lock_bodies::grant_response((&fixed, &token_text()), (None, None), SLOT, Vec::new()),
         ),
         (
             "granted, to an end",
-            lock_bodies::granted((&ends, &word()), (None, None), SLOT, Vec::new()),
+            lock_bodies::grant_response((&ends, &token_text()), (None, None), SLOT, Vec::new()),
         ),
         (
             "granted, replayed",
-            lock_bodies::granted((&replayed, &word()), (None, None), SLOT, Vec::new()),
+            lock_bodies::grant_response((&replayed, &token_text()), (None, None), SLOT, Vec::new()),
         ),
     ]
 }
@@ -182,56 +182,59 @@ fn successes() -> Vec<(&'static str, Response)> {
     };
     let by_keys = Order::default();
     let config = super::test_server::config(2);
-    let told = cluster::servers(&config, servers).expect("they are servers");
+    let told = cluster::servers_response(&config, servers).expect("they are servers");
     let others = [
         (
             "accepted",
-            lock_bodies::accepted(TicketId::new(7), Some(3), true, SLOT),
+            lock_bodies::ticket_response(TicketId::new(7), Some(3), true, SLOT),
         ),
         (
             "accepted, offered",
-            lock_bodies::accepted(TicketId::new(7), None, false, SLOT),
+            lock_bodies::ticket_response(TicketId::new(7), None, false, SLOT),
         ),
         (
             "renewed",
-            ok(
+            ok_at_slot(
                 SLOT,
                 &RenewedBody::of(&key, fence, 60_000, None, None, None, Vec::new()),
             ),
         ),
         (
             "released",
-            ok(SLOT, &ReleasedBody::of(&key, fence, false, 0)),
+            ok_at_slot(SLOT, &ReleasedBody::of(&key, fence, false, 0)),
         ),
         (
             "left once",
-            ok(SLOT, &ReleasedBody::of(&key, fence, false, 1)),
+            ok_at_slot(SLOT, &ReleasedBody::of(&key, fence, false, 1)),
         ),
-        ("lock", lock_bodies::lock(&view(), SLOT)),
-        ("lock, lost", lock_bodies::lock(&lost(), SLOT)),
+        ("lock", lock_bodies::lock_state_response(&view(), SLOT)),
+        (
+            "lock, lost",
+            lock_bodies::lock_state_response(&lost_lock(), SLOT),
+        ),
         (
             "lock, written",
-            lock_bodies::lock(&written("10.0.0.7".into()), SLOT),
+            lock_bodies::lock_state_response(&lock_with_value("10.0.0.7".into()), SLOT),
         ),
         (
             "lock, written in no text",
-            lock_bodies::lock(&written(Bytes::from_static(b"\xff\0")), SLOT),
+            lock_bodies::lock_state_response(&lock_with_value(Bytes::from_static(b"\xff\0")), SLOT),
         ),
         (
             "written",
-            ok(SLOT, &WrittenBody::of(&key, Version::new(4097))),
+            ok_at_slot(SLOT, &WrittenBody::of(&key, Version::new(4097))),
         ),
         (
             "locks",
-            ok(SLOT, &LocksBody::of(&page(false), &by_keys, &cursors())),
+            ok_at_slot(SLOT, &LocksBody::of(&page(false), &by_keys, &cursors())),
         ),
         (
             "locks, more",
-            ok(SLOT, &LocksBody::of(&page(true), &by_keys, &cursors())),
+            ok_at_slot(SLOT, &LocksBody::of(&page(true), &by_keys, &cursors())),
         ),
         ("cluster", told),
-        ("healthy", health::healthy()),
-        ("ready", health::ready(SLOT)),
+        ("healthy", health::healthy_response()),
+        ("ready", health::ready_response(SLOT)),
     ];
     granted().into_iter().chain(others).collect()
 }
@@ -239,7 +242,7 @@ fn successes() -> Vec<(&'static str, Response)> {
 fn cursors() -> Cursors {
     let request = http::Request::get("/v1/locks?limit=1").body(());
     let (head, ()) = request.expect("it is one").into_parts();
-    Cursors::of("0".to_owned(), &head, &[]).expect("it asks for what there is")
+    Cursors::from_request("0".to_owned(), &head, &[]).expect("it asks for what there is")
 }
 
 fn problems() -> Vec<(&'static str, Problem)> {
@@ -248,10 +251,13 @@ fn problems() -> Vec<(&'static str, Problem)> {
     let ended = Refusal::WaitTimeout { by };
     let known = ["holder", "ttl"];
     vec![
-        ("held", Problem::refused(held, None, SLOT)),
-        ("wait timed out", Problem::refused(ended, Some(2), SLOT)),
-        ("busy", Problem::failed(&Failure::Busy)),
-        ("unknown", Problem::failed(&Failure::Unknown)),
+        ("held", Problem::from_refusal(held, None, SLOT)),
+        (
+            "wait timed out",
+            Problem::from_refusal(ended, Some(2), SLOT),
+        ),
+        ("busy", Problem::from_failure(&Failure::Busy)),
+        ("unknown", Problem::from_failure(&Failure::Unknown)),
         ("bad value", Problem::bad_value("ttl", "no duration")),
         ("unknown field", Problem::unknown_field("hodler", &known)),
     ]
@@ -296,7 +302,7 @@ fn the_cluster_tells_which_server_takes_no_clients() {
         applied: Slot::new(1),
         digest: 0,
     };
-    let response = cluster::servers(&config.expect("it is a cluster"), reply);
+    let response = cluster::servers_response(&config.expect("it is a cluster"), reply);
     let body = response.expect("they are servers").into_body();
     let bytes = block_on(bytes_of(body)).expect("the runtime starts");
     let json: serde_json::Value = serde_json::from_slice(&bytes).expect("it is JSON");
@@ -304,7 +310,7 @@ fn the_cluster_tells_which_server_takes_no_clients() {
 }
 
 /// The status of a code in the table of the manual: `| status | codes | …`.
-fn documented(code: &str) -> Option<u16> {
+fn documented_status(code: &str) -> Option<u16> {
     let quoted = format!("`{code}`");
     MANUAL.lines().find_map(|line| {
         let mut cells = line.strip_prefix("| ")?.split('|');
@@ -338,9 +344,9 @@ fn every_refusal_and_failure_has_the_status_that_the_manual_says() {
     ];
     for refusal in refusals {
         let code = codes::of_refusal(&refusal);
-        let response = Problem::refused(refusal, None, SLOT).into_response();
+        let response = Problem::from_refusal(refusal, None, SLOT).into_response();
         let status = response.status().as_u16();
-        assert_eq!(documented(code.name), Some(status), "{}", code.name);
+        assert_eq!(documented_status(code.name), Some(status), "{}", code.name);
         assert_eq!(response.headers()["lock-index"], "42");
         assert_ne!(status, 408, "proxies try it again");
     }
@@ -356,22 +362,25 @@ fn every_refusal_and_failure_has_the_status_that_the_manual_says() {
     ];
     for failure in failures {
         let code = codes::of_failure(&failure);
-        let status = Problem::failed(&failure).into_response().status().as_u16();
-        assert_eq!(documented(code.name), Some(status), "{}", code.name);
+        let status = Problem::from_failure(&failure)
+            .into_response()
+            .status()
+            .as_u16();
+        assert_eq!(documented_status(code.name), Some(status), "{}", code.name);
     }
 }
 
 #[test]
 fn every_code_that_http_says_is_in_the_manual() {
     for code in codes::ALL {
-        let Some(documented) = documented(code.name) else {
+        let Some(documented) = documented_status(code.name) else {
             let native_only = code.number > 300;
             assert!(native_only, "{} is not in docs/HTTP.md", code.name);
             continue;
         };
         // This is the only code with several statuses. They show which part was too long.
         if *code != codes::TOO_LONG {
-            assert_eq!(status_of(*code).as_u16(), documented, "{}", code.name);
+            assert_eq!(http_status(*code).as_u16(), documented, "{}", code.name);
         }
     }
 }

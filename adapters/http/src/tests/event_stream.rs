@@ -125,7 +125,7 @@ fn a_stream_says_what_the_list_says() {
 fn a_listener_gets_only_the_events_of_its_locks() {
     test(async {
         let world = World::real().await;
-        let put = world.ask(Method::PUT, "/v1/zones/b", &[], "").await;
+        let put = world.request(Method::PUT, "/v1/zones/b", &[], "").await;
         assert_eq!(put.status, 200, "{}", put.text);
         let mut some = EventSource::open(&world, "/v1/events?prefix=mine/", None).await;
         let mut one = EventSource::open(&world, "/v1/events?lock=mine/2", None).await;
@@ -140,7 +140,7 @@ fn a_listener_gets_only_the_events_of_its_locks() {
 }
 
 /// A reply without events up to this slot.
-fn nothing(upto: u64, is_cut: bool) -> Vec<Reply> {
+fn empty_page(upto: u64, is_cut: bool) -> Vec<Reply> {
     let slot = Slot::new(upto);
     let page = EventPage {
         upto: EventId::end_of(slot),
@@ -155,7 +155,7 @@ fn nothing(upto: u64, is_cut: bool) -> Vec<Reply> {
 fn a_listener_is_told_of_missed_events_and_a_failing_server_ends_the_stream() {
     test(async {
         let failed = vec![Reply::Failed(Failure::NoQuorum)];
-        let world = World::scripted(vec![nothing(7, false), nothing(9, true), failed]).await;
+        let world = World::scripted(vec![empty_page(7, false), empty_page(9, true), failed]).await;
         let mut source = EventSource::open(&world, "/v1/events?since=3", None).await;
         assert_eq!(source.last_id, "7");
         let (name, _) = source.next().await.expect("it goes on");
@@ -168,13 +168,17 @@ fn a_listener_is_told_of_missed_events_and_a_failing_server_ends_the_stream() {
 fn a_refused_listener_is_told_why() {
     test(async {
         let world = World::scripted(vec![vec![Reply::Failed(Failure::Busy)]]).await;
-        let ask = async |address, more| world.ask(Method::GET, address, &[ACCEPT, more], "").await;
+        let ask = async |address, more| {
+            world
+                .request(Method::GET, address, &[ACCEPT, more], "")
+                .await
+        };
         let refused = ask("/v1/events", "X: y").await;
-        refused.is_problem(429, "busy", None);
+        refused.assert_problem(429, "busy", None);
         let refused = ask("/v1/events", "Last-Event-ID: yesterday").await;
-        refused.is_problem(400, "bad-value", Some("Last-Event-ID"));
+        refused.assert_problem(400, "bad-value", Some("Last-Event-ID"));
         let refused = ask("/v1/events?wait=5s", "X: y").await;
-        refused.is_problem(400, "unknown-field", Some("wait"));
+        refused.assert_problem(400, "unknown-field", Some("wait"));
     });
 }
 
@@ -183,7 +187,7 @@ fn a_refused_listener_is_told_why() {
 #[test]
 fn a_script_hears_the_heartbeat_that_it_asks_for() {
     test(async {
-        let pages = [7, 8, 9].map(|slot| nothing(slot, slot == 9));
+        let pages = [7, 8, 9].map(|slot| empty_page(slot, slot == 9));
         let world = World::scripted(pages.into()).await;
         let mut source = EventSource::open(&world, "/v1/events?heartbeat=true", None).await;
         for id in ["7", "8"] {
@@ -203,7 +207,7 @@ fn a_script_hears_the_heartbeat_that_it_asks_for() {
 #[test]
 fn nothing_is_kept_for_a_slow_listener() {
     test(async {
-        let pages = (1..=20).map(|slot| nothing(slot, false)).collect();
+        let pages = (1..=20).map(|slot| empty_page(slot, false)).collect();
         let world = World::scripted(pages).await;
         let _slow = EventSource::open(&world, "/v1/events", None).await;
         let mut last = Value::Null;
@@ -221,7 +225,7 @@ fn nothing_is_kept_for_a_slow_listener() {
 #[test]
 fn listeners_at_the_same_position_share_a_page() {
     test(async {
-        let pages = [7, 7, 9, 11].map(|slot| nothing(slot, false));
+        let pages = [7, 7, 9, 11].map(|slot| empty_page(slot, false));
         let world = World::scripted(pages.into()).await;
         let mut one = EventSource::open(&world, "/v1/events", None).await;
         let mut other = EventSource::open(&world, "/v1/events", None).await;
@@ -237,7 +241,7 @@ fn listeners_at_the_same_position_share_a_page() {
 #[test]
 fn a_page_that_leads_nowhere_is_asked_for_anew() {
     test(async {
-        let pages = [7, 7, 8].map(|slot| nothing(slot, false));
+        let pages = [7, 7, 8].map(|slot| empty_page(slot, false));
         let world = World::scripted(pages.into()).await;
         let mut source = EventSource::open(&world, "/v1/events", None).await;
         for id in ["7", "8"] {

@@ -36,7 +36,7 @@ fn an_invalid_query_about_events_is_refused() {
             ("limit=1001", "limit"),
         ] {
             let got = world.get(&format!("/v1/events?{query}")).await;
-            got.is_problem(400, "bad-value", Some(field));
+            got.assert_problem(400, "bad-value", Some(field));
         }
     });
 }

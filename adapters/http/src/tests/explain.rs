@@ -4,7 +4,7 @@ use super::test_server::{World, test};
 use http::Method as M;
 
 /// All events of locks so far, and the history of the configuration.
-async fn past(world: &World) -> (Vec<String>, String) {
+async fn histories(world: &World) -> (Vec<String>, String) {
     let events = world.get("/v1/events?limit=1000").await.json();
     let events = events["events"].as_array().expect("a list").iter();
     let moments = events.map(|event| event["at"].to_string()).collect();
@@ -58,10 +58,12 @@ fn whatever_changes_something_is_explained_and_not_done() {
         let bob = world.post("/v1/sessions?identifier=bob").await;
         let secret = format!("lock-session: {}", bob.str("secret"));
         let (by_alice, by_bob) = ([token.as_str()], [secret.as_str()]);
-        let got = world.ask(M::POST, "/v1/locks/b?seq=1", &by_bob, "").await;
+        let got = world
+            .request(M::POST, "/v1/locks/b?seq=1", &by_bob, "")
+            .await;
         assert_eq!(got.status, 200, "{}", got.text);
 
-        let before = past(&world).await;
+        let before = histories(&world).await;
         let rows = rows(
             &alice.json()["fence"],
             &bob.str("session"),
@@ -71,14 +73,14 @@ fn whatever_changes_something_is_explained_and_not_done() {
         for (method, address, headers, would, whose) in rows {
             let mark = if address.contains('?') { '&' } else { '?' };
             let address = format!("/v1/{address}{mark}explain=true");
-            let got = world.ask(method, &address, headers, "").await;
+            let got = world.request(method, &address, headers, "").await;
             assert_eq!(got.status, 200, "{address}: {}", got.text);
             let json = got.json();
             let holder = json["holders"][0]["holder"].as_str();
             let told = (json["would"].as_str(), holder.unwrap_or_default());
             assert_eq!(told, (Some(would), whose), "{address}: {json}");
         }
-        assert_eq!(past(&world).await, before);
+        assert_eq!(histories(&world).await, before);
     });
 }
 
@@ -87,15 +89,15 @@ fn an_explanation_is_refused_as_the_request_is() {
     test(async {
         let world = World::real().await;
         let token = world.post("/v1/locks/a").await.str("token");
-        let before = past(&world).await;
+        let before = histories(&world).await;
         // A leader transfer is no command of the log.
         let got = world.post("/v1/cluster:transfer-leader?explain=true").await;
-        got.is_problem(400, "invalid", None);
+        got.assert_problem(400, "invalid", None);
         // A wrong proof is an error here, too.
         let wrong = format!("lock-token: 1{token}");
         let address = "/v1/locks/a?explain=true";
-        let got = world.ask(M::DELETE, address, &[&wrong], "").await;
-        got.is_problem(403, "bad-proof", None);
-        assert_eq!(past(&world).await, before);
+        let got = world.request(M::DELETE, address, &[&wrong], "").await;
+        got.assert_problem(403, "bad-proof", None);
+        assert_eq!(histories(&world).await, before);
     });
 }

@@ -2,7 +2,7 @@
 
 use super::sockets::serve_at_free_port;
 use super::test_server::{World, bytes_of, test};
-use crate::serve::connection::{IDLE_TIMEOUT, STREAMS_MAX, connection};
+use crate::serve::connection::{IDLE_TIMEOUT, STREAMS_MAX, serve_connection};
 use crate::transport::body::Body;
 use crate::transport::page_limit::LISTS_MAX;
 use bytes::BytesMut;
@@ -37,18 +37,18 @@ impl Caller {
         (Self(caller), driver)
     }
 
-    async fn ask(&self, request: Request<Body>) -> Response<Incoming> {
+    async fn send(&self, request: Request<Body>) -> Response<Incoming> {
         let answer = self.0.clone().send_request(request).await;
         answer.expect("it is answered")
     }
 
     async fn post(&self, path: &str) -> Response<Incoming> {
         let request = Request::post(format!("http://localhost{path}")).body(Body::empty());
-        self.ask(request.expect("it is a request")).await
+        self.send(request.expect("it is a request")).await
     }
 
     /// Sends a request in a task. Aborting the task ends the request.
-    fn begin(&self, path: &'static str) -> JoinHandle<Response<Incoming>> {
+    fn spawn_request(&self, path: &'static str) -> JoinHandle<Response<Incoming>> {
         let caller = self.clone();
         spawn(async move { caller.post(path).await })
     }
@@ -67,13 +67,13 @@ fn many_wait_on_one_connection_and_all_get_the_lock() {
         let first = json(caller.post(LOCK).await).await;
         assert_eq!(first["holder"], "127.0.0.1", "{first}");
         let wait = "/v1/locks/deploy/prod?wait=60s";
-        let waiting: Vec<_> = (0..30).map(|_| caller.begin(wait)).collect();
+        let waiting: Vec<_> = (0..30).map(|_| caller.spawn_request(wait)).collect();
         world.wait_for_queue(LOCK, 30).await;
         let release = async |grant: Value| {
             let token = grant["token"].as_str().expect("it is granted");
             let request = Request::delete(format!("http://localhost{LOCK}"));
             let request = request.header("lock-token", token).body(Body::empty());
-            let released = caller.ask(request.expect("it is a request")).await;
+            let released = caller.send(request.expect("it is a request")).await;
             assert_eq!(released.status(), 200);
         };
         release(first).await;
@@ -89,7 +89,7 @@ fn a_caller_that_resets_its_stream_leaves_the_queue() {
         let world = World::real().await;
         let caller = Caller::at(serve_at_free_port(&world).await).await;
         assert_eq!(world.post(LOCK).await.status, 200);
-        let waiting = caller.begin("/v1/locks/deploy/prod?wait=60s");
+        let waiting = caller.spawn_request("/v1/locks/deploy/prod?wait=60s");
         world.wait_for_queue(LOCK, 1).await;
         waiting.abort();
         world.wait_for_queue(LOCK, 0).await;
@@ -135,7 +135,7 @@ fn a_lock_lives_by_its_stream() {
         let caller = Caller::at(serve_at_free_port(&world).await).await;
         let held = caller.post("/v1/locks/deploy/prod?ttl=connection").await;
         assert_eq!(held.status(), 200);
-        world.post(LOCK).await.is_problem(423, "held", None);
+        world.post(LOCK).await.assert_problem(423, "held", None);
         drop(held);
         // The lease of the lock would last longer.
         let next = caller.post("/v1/locks/deploy/prod?wait=5s").await;
@@ -150,9 +150,11 @@ fn a_connection_has_so_many_requests_at_once() {
         let caller = Caller::at(serve_at_free_port(&world).await).await;
         assert_eq!(caller.post(LOCK).await.status(), 200);
         let wait = "/v1/locks/deploy/prod?wait=60s";
-        let waiting: Vec<_> = (0..STREAMS_MAX).map(|_| caller.begin(wait)).collect();
+        let waiting: Vec<_> = (0..STREAMS_MAX)
+            .map(|_| caller.spawn_request(wait))
+            .collect();
         world.wait_for_queue(LOCK, STREAMS_MAX.into()).await;
-        let mut one_more = caller.begin("/v1/locks/other");
+        let mut one_more = caller.spawn_request("/v1/locks/other");
         let soon = clock::timeout(Duration::from_millis(100), &mut one_more).await;
         assert!(soon.is_none(), "it was served");
         waiting[0].abort();
@@ -169,7 +171,7 @@ fn giants_are_refused() {
             let request =
                 Request::post(format!("http://localhost{LOCK}")).header("x", "x".repeat(field));
             let request = request.body(Body::from("x".repeat(body)));
-            caller.ask(request.expect("it is a request")).await
+            caller.send(request.expect("it is a request")).await
         };
         let wide = ask(20 << 10, 0).await;
         assert_eq!(wide.status(), 431);
@@ -189,8 +191,8 @@ pub(super) async fn serve_one(world: &World, patience: Duration) -> SocketAddr {
     let routes = world.router.clone();
     drop(spawn(async move {
         let (incoming, from) = listener.accept().await;
-        let stream = incoming.greet().await.expect("there is nothing to do");
-        connection(stream, from, routes, patience).await;
+        let stream = incoming.handshake().await.expect("there is nothing to do");
+        serve_connection(stream, from, routes, patience).await;
     }));
     address
 }

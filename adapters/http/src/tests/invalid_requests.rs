@@ -4,8 +4,8 @@
 use super::http2::serve_one;
 use super::sockets::{exchange, serve_at_free_port};
 use super::test_server::{World, test};
-use crate::request::fields::{BODY_BYTES_MAX, read_within};
-use crate::response::streamed_body::lasting;
+use crate::request::fields::{BODY_BYTES_MAX, read_body};
+use crate::response::streamed_body::with_streamed_body;
 use crate::serve::connection::IDLE_TIMEOUT;
 use crate::transport::body::Response;
 use bytes::BytesMut;
@@ -226,7 +226,9 @@ fn request(line: &str, kind: &str, body: &str) -> String {
 /// The digest after the server has written its first entries, which come before any command of a
 /// client.
 async fn digest_at_rest(world: &World) -> String {
-    let no_ticket = world.ask(Method::DELETE, "/v1/tickets/1", &[], "").await;
+    let no_ticket = world
+        .request(Method::DELETE, "/v1/tickets/1", &[], "")
+        .await;
     assert_eq!(no_ticket.status, 404);
     world.get("/v1/cluster").await.str("digest")
 }
@@ -331,8 +333,8 @@ fn a_client_that_never_ends_its_request_head_is_disconnected() {
 fn a_body_that_never_ends_is_not_waited_for() {
     test(async {
         let (_open, more) = mpsc::channel(1);
-        let endless = lasting(Response::new("holder=".into()), more).into_body();
-        let read = read_within(endless, BODY_BYTES_MAX, Duration::from_millis(20)).await;
+        let endless = with_streamed_body(Response::new("holder=".into()), more).into_body();
+        let read = read_body(endless, BODY_BYTES_MAX, Duration::from_millis(20)).await;
         assert!(read.is_err());
     });
 }
@@ -345,7 +347,7 @@ fn a_page_of_another_site_changes_nothing() {
         let by = async |site| {
             let site = format!("Sec-Fetch-Site: {site}");
             let address = "/v1/locks/deploy/prod";
-            let got = world.ask(Method::POST, address, &[&site], "").await;
+            let got = world.request(Method::POST, address, &[&site], "").await;
             (got.status.as_u16(), got.json()["field"].clone())
         };
         assert_eq!(by("cross-site").await, (400, "Sec-Fetch-Site".into()));
@@ -365,7 +367,7 @@ fn a_page_whose_name_leads_here_neither_reads_nor_changes() {
             let mut refused = Vec::new();
             for method in [Method::GET, Method::POST] {
                 let got = world
-                    .ask(method, "/v1/zones/default/locks/a", headers, "")
+                    .request(method, "/v1/zones/default/locks/a", headers, "")
                     .await;
                 refused.push(got.json()["field"].as_str().map(str::to_owned));
             }

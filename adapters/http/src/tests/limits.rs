@@ -13,11 +13,11 @@ impl World {
     /// Sends a form, or JSON, as `curl -d` does.
     pub(super) async fn send_body(&self, method: M, address: &str, body: &str) -> TestResponse {
         let form = ["content-type: application/x-www-form-urlencoded"];
-        self.ask(method, address, &form, body).await
+        self.request(method, address, &form, body).await
     }
 
     /// Sends a request with nothing but what the answer with a grant says.
-    pub(super) async fn by_grant(
+    pub(super) async fn request_with_grant(
         &self,
         method: M,
         grant: &TestResponse,
@@ -25,7 +25,7 @@ impl World {
     ) -> TestResponse {
         let address = grant.str("location") + verb;
         let token = format!("lock-token: {}", grant.str("token"));
-        self.ask(method, &address, &[&token], "").await
+        self.request(method, &address, &[&token], "").await
     }
 
     pub(super) async fn put_limit(&self, name: &str, body: &str) -> TestResponse {
@@ -65,25 +65,25 @@ fn a_limit_is_added_changed_shown_and_removed() {
         assert_eq!((changed.status.as_u16(), changed.json()), (200, limit));
         for (name, group) in [("per-repo", "user"), ("again", "repo")] {
             let got = world.put_limit(name, &format!("group={group}&max=1")).await;
-            got.is_problem(409, "limit-conflict", None);
+            got.assert_problem(409, "limit-conflict", None);
         }
 
         let web = r#"group=repo="web"&max=0"#;
         let got = world.put_limit("absent/overrides/web", web).await;
-        got.is_problem(404, "no-such-limit", None);
+        got.assert_problem(404, "no-such-limit", None);
         let got = world.put_limit("per-repo/overrides/web", web).await;
         assert_eq!(
             (got.status.as_u16(), &*got.str("name")),
             (201, "per-repo/web")
         );
-        world.claim(WEB).await.is_problem(423, "limited", None);
+        world.claim(WEB).await.assert_problem(423, "limited", None);
         let shown = world.get("/v1/limits/per-repo").await.json();
         assert_eq!(shown["overrides"][0]["group"], r#"repo="web""#, "{shown}");
 
         let removed = world.send_body(M::DELETE, "/v1/limits/per-repo", "").await;
         assert_eq!(removed.json(), json!({"name": "per-repo", "overrides": 1}));
         let gone = world.get("/v1/limits/per-repo/overrides/web").await;
-        gone.is_problem(404, "no-such-limit", None);
+        gone.assert_problem(404, "no-such-limit", None);
     });
 }
 
@@ -96,20 +96,23 @@ fn a_full_limit_names_itself_and_its_holders_until_they_release() {
             .claim(r#"limits=repo="web", user="ann"&permits=2&holder=ann"#)
             .await;
         let refused = world.claim(r#"limits=repo="web"&permits=2"#).await;
-        refused.is_problem(423, "limited", None);
+        refused.assert_problem(423, "limited", None);
         let full = json!({"name": "per-repo", "values": r#"{repo="web"}"#, "max": 3, "used": 2});
         assert_eq!(refused.json()["limit"], full);
         assert_eq!(refused.json()["holders"][0]["holder"], "ann");
-        let counted = world.measured(r#"tenure_refusals_total{code="limited"}"#);
+        let counted = world.metric(r#"tenure_refusals_total{code="limited"}"#);
         assert!(counted.await == 1.0);
         let late = world
             .claim(r#"limits=repo="web"&permits=2&wait=20ms"#)
             .await;
-        late.is_problem(423, "wait-timeout", None);
+        late.assert_problem(423, "wait-timeout", None);
 
-        assert_eq!(world.by_grant(M::PATCH, &held, "").await.status, 200);
         assert_eq!(
-            world.by_grant(M::DELETE, &held, "").await.json()["already"],
+            world.request_with_grant(M::PATCH, &held, "").await.status,
+            200
+        );
+        assert_eq!(
+            world.request_with_grant(M::DELETE, &held, "").await.json()["already"],
             false
         );
         assert_eq!(
@@ -133,13 +136,16 @@ fn locks_and_limits_are_granted_together_in_their_zone() {
             world.send_body(M::POST, &address, body).await
         };
         let held = take("a").await;
-        take("b").await.is_problem(423, "limited", None);
+        take("b").await.assert_problem(423, "limited", None);
         let lock = world.get("/v1/zones/ci/locks/a").await.json();
         assert_eq!(lock["holders"][0]["permits"], 2, "{lock}");
         assert_eq!(world.get(limit).await.json()["used"], 1);
-        assert_eq!(world.by_grant(M::PATCH, &held, "").await.status, 200);
         assert_eq!(
-            world.by_grant(M::DELETE, &held, "").await.json()["already"],
+            world.request_with_grant(M::PATCH, &held, "").await.status,
+            200
+        );
+        assert_eq!(
+            world.request_with_grant(M::DELETE, &held, "").await.json()["already"],
             false
         );
         assert_eq!(take("b").await.status, 200);
@@ -235,7 +241,7 @@ fn a_slip_about_limits_is_named() {
             ("a/overrides/-", "group=repo&max=1", "bad-value", "override"),
         ] {
             let got = world.put_limit(name, body).await;
-            got.is_problem(400, code, Some(field));
+            got.assert_problem(400, code, Some(field));
         }
         for (body, field) in [
             ("limits=repo", "limits"),
@@ -252,13 +258,13 @@ fn a_slip_about_limits_is_named() {
             world
                 .claim(body)
                 .await
-                .is_problem(400, "bad-value", Some(field));
+                .assert_problem(400, "bad-value", Some(field));
         }
         let on_a_lock = world.send_body(M::POST, "/v1/locks/a", CHECKS[2].0).await;
-        on_a_lock.is_problem(400, "unknown-field", Some("KeyValues"));
+        on_a_lock.assert_problem(400, "unknown-field", Some("KeyValues"));
         for (query, field) in [("pairs=n=1u8&limit=1", "pairs"), ("sort=waiting()", "sort")] {
             let got = world.get(&format!("/v1/limits?{query}")).await;
-            got.is_problem(400, "bad-value", Some(field));
+            got.assert_problem(400, "bad-value", Some(field));
         }
         for address in ["a/overrides", "a/overrides/", "a/b/c", "a/overrides/b/c"] {
             assert_eq!(world.put_limit(address, "").await.status, 404, "{address}");
@@ -328,7 +334,7 @@ const CHECKS: [(&str, &[usize]); 3] = [
     ),
 ];
 
-async fn world_of_rules() -> World {
+async fn world_with_limits() -> World {
     let world = World::real().await;
     for (name, rule, _) in RULES {
         assert_eq!(world.put_limit(name, rule).await.status, 201);
@@ -339,7 +345,7 @@ async fn world_of_rules() -> World {
 #[test]
 fn a_rule_check_passes_all_of_its_rules_or_counts_for_none() {
     test(async {
-        let world = world_of_rules().await;
+        let world = world_with_limits().await;
         for (check, stopped_by) in [
             (2, None),
             (0, Some("rule2")),
@@ -365,7 +371,7 @@ fn a_rule_check_passes_all_of_its_rules_or_counts_for_none() {
 #[test]
 fn parallel_rule_checks_exceed_no_rule_and_lose_no_permit() {
     test(async {
-        let world = Arc::new(world_of_rules().await);
+        let world = Arc::new(world_with_limits().await);
         let running = Arc::new([AtomicU32::new(0), AtomicU32::new(0)]);
         let clients = CHECKS.iter().cycle().take(12).map(|&(check, rules)| {
             let (world, running) = (Arc::clone(&world), Arc::clone(&running));
@@ -377,11 +383,17 @@ fn parallel_rule_checks_exceed_no_rule_and_lose_no_permit() {
                     for &rule in rules {
                         assert!(running[rule].fetch_add(1, Ordering::SeqCst) < RULES[rule].2);
                     }
-                    assert_eq!(world.by_grant(M::PATCH, &held, "").await.status, 200);
+                    assert_eq!(
+                        world.request_with_grant(M::PATCH, &held, "").await.status,
+                        200
+                    );
                     for &rule in rules {
                         running[rule].fetch_sub(1, Ordering::SeqCst);
                     }
-                    assert_eq!(world.by_grant(M::DELETE, &held, "").await.status, 200);
+                    assert_eq!(
+                        world.request_with_grant(M::DELETE, &held, "").await.status,
+                        200
+                    );
                 }
             })
         });

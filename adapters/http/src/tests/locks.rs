@@ -63,7 +63,7 @@ fn query_form_and_json_say_the_same() {
         let world = World::real().await;
         for (query, headers, body) in ways {
             let address = format!("/v1/locks/shared{query}");
-            let got = world.ask(M::POST, &address, headers, body).await;
+            let got = world.request(M::POST, &address, headers, body).await;
             assert_eq!(got.status, 200, "{query} {body}: {}", got.text);
             assert_eq!(
                 (got.str("holder").as_str(), &got.json()["ttl_ms"]),
@@ -83,7 +83,7 @@ fn a_held_lock_is_423_and_names_its_holder() {
         let world = World::real().await;
         let grant = world.post(ALICE).await;
         let got = world.post("/v1/locks/deploy/prod?holder=bob").await;
-        got.is_problem(423, "held", None);
+        got.assert_problem(423, "held", None);
         let json = got.json();
         assert_eq!(json["retryable"], true);
         assert_eq!(json["outcome"], "not_applied");
@@ -114,7 +114,7 @@ fn a_token_renews_and_releases_in_a_header_a_query_or_a_body() {
         let token = grant.str("token");
         let header = format!("lock-token: {token}");
         let got = world
-            .ask(M::PATCH, &format!("{LOCK}?ttl=2m"), &[&header], "")
+            .request(M::PATCH, &format!("{LOCK}?ttl=2m"), &[&header], "")
             .await;
         assert_eq!(
             (got.status.as_u16(), &got.json()["ttl_ms"]),
@@ -122,22 +122,22 @@ fn a_token_renews_and_releases_in_a_header_a_query_or_a_body() {
         );
         assert_eq!(got.json()["fence"], grant.json()["fence"]);
         let got = world
-            .ask(M::PATCH, &format!("{LOCK}?token={token}"), &[], "")
+            .request(M::PATCH, &format!("{LOCK}?token={token}"), &[], "")
             .await;
         assert_eq!(got.json()["ttl_ms"], 120_000, "its own, if none is said");
         let body = format!(r#"{{"token":"{token}"}}"#);
-        let got = world.ask(M::DELETE, LOCK, &[], &body).await;
+        let got = world.request(M::DELETE, LOCK, &[], &body).await;
         assert_eq!(
             (got.status.as_u16(), &got.json()["already"]),
             (200, &false.into())
         );
-        let got = world.ask(M::DELETE, LOCK, &[&header], "").await;
+        let got = world.request(M::DELETE, LOCK, &[&header], "").await;
         assert_eq!(
             (got.status.as_u16(), &got.json()["already"]),
             (200, &true.into())
         );
-        let got = world.ask(M::PATCH, LOCK, &[&header], "").await;
-        got.is_problem(409, "not-held", None);
+        let got = world.request(M::PATCH, LOCK, &[&header], "").await;
+        got.assert_problem(409, "not-held", None);
         assert_eq!(world.get(LOCK).await.json()["state"], "free");
     });
 }
@@ -155,19 +155,19 @@ fn a_wrong_proof_changes_nothing() {
         };
         for method in [M::PATCH, M::DELETE] {
             let header = format!("lock-token: {wrong}");
-            let got = world.ask(method.clone(), LOCK, &[&header], "").await;
-            got.is_problem(403, "bad-proof", None);
+            let got = world.request(method.clone(), LOCK, &[&header], "").await;
+            got.assert_problem(403, "bad-proof", None);
             assert!(!got.text.contains(&wrong), "a token stays out of documents");
             let header = format!("lock-token: {token}");
             let other = "/v1/locks/deploy/test";
-            let got = world.ask(method.clone(), other, &[&header], "").await;
-            got.is_problem(403, "bad-proof", None);
+            let got = world.request(method.clone(), other, &[&header], "").await;
+            got.assert_problem(403, "bad-proof", None);
             let got = world
-                .ask(method.clone(), LOCK, &["lock-token: secret"], "")
+                .request(method.clone(), LOCK, &["lock-token: secret"], "")
                 .await;
-            got.is_problem(400, "bad-value", Some("Lock-Token"));
-            let got = world.ask(method, LOCK, &[], "").await;
-            got.is_problem(400, "missing", Some("Lock-Token"));
+            got.assert_problem(400, "bad-value", Some("Lock-Token"));
+            let got = world.request(method, LOCK, &[], "").await;
+            got.assert_problem(400, "missing", Some("Lock-Token"));
         }
         assert_eq!(
             world.get(LOCK).await.json()["holders"][0]["holder"],
@@ -187,14 +187,18 @@ fn a_condition_on_another_fence_is_412() {
         );
         let header = format!("lock-token: {token}");
         let condition = format!("if-match: \"{}\"", fence + 1);
-        let got = world.ask(M::DELETE, LOCK, &[&header, &condition], "").await;
-        got.is_problem(412, "fence-mismatch", Some("If-Match"));
         let got = world
-            .ask(M::DELETE, LOCK, &[&header, "if-match: new"], "")
+            .request(M::DELETE, LOCK, &[&header, &condition], "")
             .await;
-        got.is_problem(400, "bad-value", Some("If-Match"));
+        got.assert_problem(412, "fence-mismatch", Some("If-Match"));
+        let got = world
+            .request(M::DELETE, LOCK, &[&header, "if-match: new"], "")
+            .await;
+        got.assert_problem(400, "bad-value", Some("If-Match"));
         let condition = format!("if-match: \"{fence}\"");
-        let got = world.ask(M::DELETE, LOCK, &[&header, &condition], "").await;
+        let got = world
+            .request(M::DELETE, LOCK, &[&header, &condition], "")
+            .await;
         assert_eq!(got.status, 200);
     });
 }
@@ -216,7 +220,7 @@ fn a_waiter_gets_the_lock_when_it_is_released() {
         let view = world.get(LOCK).await.json();
         assert_eq!(view["waiters"][0]["holder"], "bob");
         let header = format!("lock-token: {}", grant.str("token"));
-        world.ask(M::DELETE, LOCK, &[&header], "").await;
+        world.request(M::DELETE, LOCK, &[&header], "").await;
         let got = bob.await.expect("it runs");
         assert_eq!(
             (got.status.as_u16(), got.str("holder").as_str()),
@@ -234,7 +238,7 @@ fn a_wait_that_ends_in_vain_is_423_and_never_408() {
         let got = world
             .post("/v1/locks/deploy/prod?holder=bob&wait=30ms")
             .await;
-        got.is_problem(423, "wait-timeout", None);
+        got.assert_problem(423, "wait-timeout", None);
         assert_eq!(got.json()["position"], 1);
         assert_eq!(got.json()["holders"][0]["holder"], "alice");
         assert_eq!(world.get(LOCK).await.json()["waiting"], 0);
@@ -257,7 +261,7 @@ fn a_client_that_disconnects_leaves_nothing_in_the_queue() {
         world.wait_for_queue(LOCK, 1).await;
         bob.abort();
         world.wait_for_queue(LOCK, 0).await;
-        assert_eq!(world.gateway.waiting(), 0);
+        assert_eq!(world.gateway.pending_count(), 0);
     });
 }
 
@@ -274,7 +278,9 @@ fn a_grant_that_reached_no_client_is_released() {
                 let polled = poll_fn(|context| Poll::Ready(request.as_mut().poll(context)));
                 if let Poll::Ready(got) = polled.await {
                     let header = format!("lock-token: {}", got.str("token"));
-                    world.ask(M::DELETE, "/v1/locks/a", &[&header], "").await;
+                    world
+                        .request(M::DELETE, "/v1/locks/a", &[&header], "")
+                        .await;
                     break;
                 }
                 yield_now().await;
@@ -297,8 +303,8 @@ fn a_retry_with_the_same_key_gets_the_same_grant() {
     test(async {
         let world = World::real().await;
         let key = ["idempotency-key: order 66"];
-        let first = world.ask(M::POST, ALICE, &key, "").await;
-        let again = world.ask(M::POST, ALICE, &key, "").await;
+        let first = world.request(M::POST, ALICE, &key, "").await;
+        let again = world.request(M::POST, ALICE, &key, "").await;
         assert_eq!(again.status, 200);
         assert_eq!(again.str("token"), first.str("token"));
         assert_eq!(again.header("idempotent-replayed"), "true");
@@ -306,12 +312,12 @@ fn a_retry_with_the_same_key_gets_the_same_grant() {
         let left = again.json()["remaining_ms"].as_u64().expect("time is left");
         assert!((1..=60_000).contains(&left));
         let other = "/v1/locks/deploy/prod?holder=alice&ttl=61s";
-        let got = world.ask(M::POST, other, &key, "").await;
-        got.is_problem(409, "request-id-reused", None);
+        let got = world.request(M::POST, other, &key, "").await;
+        got.assert_problem(409, "request-id-reused", None);
         let got = world
-            .ask(M::POST, ALICE, &["idempotency-key: order 67"], "")
+            .request(M::POST, ALICE, &["idempotency-key: order 67"], "")
             .await;
-        got.is_problem(423, "held", None);
+        got.assert_problem(423, "held", None);
     });
 }
 
@@ -325,22 +331,22 @@ fn a_ticket_is_asked_for_again_with_its_key() {
         world
             .post(&later)
             .await
-            .is_problem(400, "missing", Some("Idempotency-Key"));
+            .assert_problem(400, "missing", Some("Idempotency-Key"));
         let key = ["idempotency-key: bob's"];
-        let got = world.ask(M::POST, &later, &key, "").await;
+        let got = world.request(M::POST, &later, &key, "").await;
         assert_eq!(got.status, 202, "{}", got.text);
         assert_eq!(
             (&got.json()["position"], &got.json()["kept"]),
             (&1.into(), &true.into())
         );
         let ticket = got.str("ticket");
-        let got = world.ask(M::POST, &later, &key, "").await;
+        let got = world.request(M::POST, &later, &key, "").await;
         assert_eq!((got.status.as_u16(), got.str("ticket")), (202, ticket));
         // The claim is in the queue although its client is not connected.
         world.wait_for_queue(LOCK, 1).await;
         let header = format!("lock-token: {}", grant.str("token"));
-        world.ask(M::DELETE, LOCK, &[&header], "").await;
-        let got = world.ask(M::POST, BOB, &key, "").await;
+        world.request(M::DELETE, LOCK, &[&header], "").await;
+        let got = world.request(M::POST, BOB, &key, "").await;
         assert_eq!(
             (got.status.as_u16(), got.str("holder").as_str()),
             (200, "bob")
@@ -354,16 +360,16 @@ fn pairs_lock_what_their_text_names() {
         "shard":{"type":"u8","value":5}},"holder":"alice"}"#;
     test(async {
         let world = World::real().await;
-        let got = world.ask(M::POST, "/v1/locks", &[], PAIRS).await;
+        let got = world.request(M::POST, "/v1/locks", &[], PAIRS).await;
         assert_eq!(got.status, 200, "{}", got.text);
         assert_eq!(got.str("lock"), r#"{env="prod", shard=5u8}"#);
         let address = "/v1/locks/%7Benv=%22prod%22,%20shard=5u8%7D";
         assert_eq!(world.get(address).await.json()["state"], "held");
         let header = format!("lock-token: {}", got.str("token"));
-        let got = world.ask(M::DELETE, address, &[&header], "").await;
+        let got = world.request(M::DELETE, address, &[&header], "").await;
         assert_eq!(got.status, 200);
-        let got = world.ask(M::POST, "/v1/locks", &[], "{}").await;
-        got.is_problem(400, "missing", Some("key_values"));
+        let got = world.request(M::POST, "/v1/locks", &[], "{}").await;
+        got.assert_problem(400, "missing", Some("key_values"));
     });
 }
 
@@ -372,7 +378,7 @@ fn many_locks_are_taken_all_or_none() {
     const BOTH: &str = r#"{"all":[{"lock":"b"},{"lock":"a","mode":"shared"}],"holder":"alice"}"#;
     test(async {
         let world = World::real().await;
-        let got = world.ask(M::POST, "/v1/locks", &[], BOTH).await;
+        let got = world.request(M::POST, "/v1/locks", &[], BOTH).await;
         assert_eq!(got.status, 200, "{}", got.text);
         assert_eq!(got.str("lock"), "a", "the first by order names the claim");
         let all = serde_json::json!([
@@ -380,17 +386,19 @@ fn many_locks_are_taken_all_or_none() {
             {"lock": "b", "mode": "exclusive"},
         ]);
         assert_eq!(got.json()["all"], all);
-        let held = world.ask(M::POST, "/v1/locks", &[], BOTH).await;
-        held.is_problem(423, "held", None);
+        let held = world.request(M::POST, "/v1/locks", &[], BOTH).await;
+        held.assert_problem(423, "held", None);
         assert_eq!(world.get("/v1/locks/b").await.json()["state"], "held");
         let header = format!("lock-token: {}", got.str("token"));
-        let got = world.ask(M::DELETE, "/v1/locks/a", &[&header], "").await;
+        let got = world
+            .request(M::DELETE, "/v1/locks/a", &[&header], "")
+            .await;
         assert_eq!(got.status, 200);
         assert_eq!(world.get("/v1/locks/b").await.json()["state"], "free");
         let got = world
-            .ask(M::POST, "/v1/locks", &[], r#"{"all":[{"mode":"shared"}]}"#)
+            .request(M::POST, "/v1/locks", &[], r#"{"all":[{"mode":"shared"}]}"#)
             .await;
-        got.is_problem(400, "missing", Some("all.lock"));
+        got.assert_problem(400, "missing", Some("all.lock"));
     });
 }
 
@@ -407,14 +415,14 @@ fn permits_are_shared_and_resized() {
             (&holder["mode"], &holder["permits"], &holder["capacity"]),
             (&"permits".into(), &2.into(), &3.into())
         );
-        world.post(two).await.is_problem(423, "held", None);
+        world.post(two).await.assert_problem(423, "held", None);
         let other = world.post("/v1/locks/pool?permits=1&capacity=4").await;
-        other.is_problem(409, "has-capacity", None);
+        other.assert_problem(409, "has-capacity", None);
         assert_eq!(other.json()["capacity"], 3);
         world
             .post("/v1/locks/pool")
             .await
-            .is_problem(409, "has-capacity", None);
+            .assert_problem(409, "has-capacity", None);
         let got = world.post("/v1/locks/pool:resize?capacity=4").await;
         assert_eq!(got.status, 200, "{}", got.text);
         assert_eq!(got.json()["capacity"], 4);
@@ -422,7 +430,7 @@ fn permits_are_shared_and_resized() {
         assert_eq!(two.status, 200, "{}", two.text);
         world.post("/v1/locks/a").await;
         let refused = world.post("/v1/locks/a:resize?capacity=4").await;
-        refused.is_problem(409, "no-permits", None);
+        refused.assert_problem(409, "no-permits", None);
         for (said, code, field) in [
             ("permits=3&capacity=2", "bad-value", "permits"),
             ("permits=1", "missing", "capacity"),
@@ -430,10 +438,10 @@ fn permits_are_shared_and_resized() {
             ("permits=1&capacity=2&mode=shared", "bad-value", "mode"),
         ] {
             let got = world.post(&format!("/v1/locks/b?{said}")).await;
-            got.is_problem(400, code, Some(field));
+            got.assert_problem(400, code, Some(field));
         }
         let missing = world.post("/v1/locks/pool:resize").await;
-        missing.is_problem(400, "missing", Some("capacity"));
+        missing.assert_problem(400, "missing", Some("capacity"));
     });
 }
 
@@ -447,7 +455,7 @@ fn the_classical_modes_meet_as_they_do() {
         }
         for mode in ["ex", "pr", "cw", "exclusive"] {
             let got = world.post(&format!("/v1/locks/a?mode={mode}")).await;
-            got.is_problem(423, "held", None);
+            got.assert_problem(423, "held", None);
         }
         let lock = world.get("/v1/locks/a").await.json();
         let modes = lock["holders"].as_array().expect("holders").iter();
@@ -467,7 +475,7 @@ fn a_stale_answer_needs_no_majority_and_has_a_label() {
         assert!(stale.headers.contains_key("tenure-stale"));
         assert!(stale.headers.contains_key("lock-index"));
         assert!(!fresh.headers.contains_key("tenure-stale"));
-        let alone = World::of_servers(3).await;
+        let alone = World::with_servers(3).await;
         let list = alone.get("/v1/locks?stale=true").await;
         assert_eq!(
             (list.status.as_u16(), list.text.trim_end()),
@@ -522,9 +530,9 @@ fn names_are_any_text_and_verbs_are_kept_for_later() {
         }
         for method in [M::GET, M::POST, M::PATCH, M::DELETE] {
             let got = world
-                .ask(method, "/v1/locks/deploy/prod:watch", &[], "")
+                .request(method, "/v1/locks/deploy/prod:watch", &[], "")
                 .await;
-            got.is_problem(404, "not-found", None);
+            got.assert_problem(404, "not-found", None);
         }
     });
 }
@@ -534,7 +542,7 @@ fn the_cluster_tells_its_servers() {
     test(async {
         let world = World::real().await;
         world.post(ALICE).await;
-        let ask = world.ask_leader(&M::GET, "/v1/cluster", &[], "");
+        let ask = world.request_leader(&M::GET, "/v1/cluster", &[], "");
         let got = ask.await;
         let json = got.json();
         assert_eq!((&json["server"], &json["leader"]), (&1.into(), &1.into()));

@@ -95,11 +95,11 @@ async fn run(world: &World, line: &str) -> TestResponse {
     let method = Method::from_str(method).expect("it is a method");
     let headers: Vec<&str> = curl.headers.iter().map(String::as_str).collect();
     let (address, body) = (&curl.address, &curl.body);
-    world.ask_leader(&method, address, &headers, body).await
+    world.request_leader(&method, address, &headers, body).await
 }
 
 /// Whether `text` matches `pattern`, in which each `…` stands for any text.
-fn is_like(text: &str, pattern: &str) -> bool {
+fn matches_pattern(text: &str, pattern: &str) -> bool {
     let mut parts = pattern.split('…');
     let first = parts.next().unwrap_or_default();
     let Some(mut rest) = text.strip_prefix(first) else {
@@ -170,7 +170,7 @@ fn run_all(page: &str) -> usize {
             let expected = lines.next().expect("an answer follows");
             let text = got.text.trim_end();
             assert!(
-                is_like(text, expected),
+                matches_pattern(text, expected),
                 "{line}\n{expected}\nbut it is\n{text}"
             );
             ran += 1;
@@ -180,7 +180,7 @@ fn run_all(page: &str) -> usize {
 }
 
 /// Replaces numbers in an answer, which differ in each run.
-fn unnumbered(line: &str) -> String {
+fn mask_numbers(line: &str) -> String {
     let is_of_number = |letter: char| letter.is_ascii_hexdigit() || letter == '.';
     let words = line.split(|letter| !is_of_number(letter));
     let long = words.filter(|word| word.len() > 12);
@@ -215,7 +215,7 @@ fn the_walk_of_the_readme_goes_as_it_says() {
         for (heard, shown) in heard.iter().zip(shown) {
             let text = heard.text.trim_end();
             assert!(
-                is_like(text, &unnumbered(shown)),
+                matches_pattern(text, &mask_numbers(shown)),
                 "{shown}\nbut it is\n{text}"
             );
         }

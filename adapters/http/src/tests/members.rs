@@ -43,7 +43,7 @@ fn a_server_with_a_secret_joins_once_and_may_ask_twice() {
         let genesis = SharedConfig::parse(&bytes(&got.str("genesis"))).expect("it is one");
         assert_eq!(genesis.members().len(), 1);
         let shared = SharedConfig::parse(&bytes(&got.str("config"))).expect("it is one");
-        let config = Config::of(NodeId::new(2), shared).expect("it is a member");
+        let config = Config::from_shared(NodeId::new(2), shared).expect("it is a member");
         assert_eq!(config.cluster().to_string(), got.str("cluster"));
         // The server repeats its request, as if the answer had been lost.
         let again = join(&world, &proof).await;
@@ -51,7 +51,7 @@ fn a_server_with_a_secret_joins_once_and_may_ask_twice() {
         // Another server with the same secret.
         let other = format!("/v1/members:join?{proof}&peer=127.0.0.1:7632");
         let got = world.post(&other).await;
-        got.is_problem(409, "invitation-used", Some("secret"));
+        got.assert_problem(409, "invitation-used", Some("secret"));
         assert!(got.text.contains("tenure member replace 2"), "{}", got.text);
     });
 }
@@ -61,17 +61,17 @@ fn a_server_that_may_not_join_is_told_why() {
     test(async {
         let world = World::real().await;
         let got = join(&world, "secret=guessed").await;
-        got.is_problem(403, "not-invited", Some("secret"));
+        got.assert_problem(403, "not-invited", Some("secret"));
         let secret = invite(&world, "ttl=0").await;
         let got = join(&world, &format!("secret={secret}")).await;
-        got.is_problem(410, "invitation-over", Some("secret"));
+        got.assert_problem(410, "invitation-over", Some("secret"));
         let got = world.post("/v1/members:join?secret=guessed").await;
-        got.is_problem(400, "missing", Some("peer"));
+        got.assert_problem(400, "missing", Some("peer"));
         join(&world, "x=1")
             .await
-            .is_problem(400, "unknown-field", Some("x"));
+            .assert_problem(400, "unknown-field", Some("x"));
         let got = world.post(&format!("/v1/members:join?{NEW}")).await;
-        got.is_problem(400, "missing", Some("secret"));
+        got.assert_problem(400, "missing", Some("secret"));
         let got = world.post("/v1/members:invite?ttl=8000h").await;
         assert_eq!(got.status, 400, "{}", got.text);
         let got = world.get("/v1/members:join").await;
@@ -95,7 +95,7 @@ fn an_invitation_can_be_taken_back_and_ask_for_approval() {
             .await;
         assert_eq!(got.status, 200, "{}", got.text);
         let got = join(&world, &format!("secret={taken_back}")).await;
-        got.is_problem(410, "invitation-over", Some("secret"));
+        got.assert_problem(410, "invitation-over", Some("secret"));
 
         let got = join(&world, &format!("secret={secret}")).await;
         assert_eq!(got.json()["waits"], true, "{}", got.text);
@@ -109,7 +109,7 @@ fn an_invitation_can_be_taken_back_and_ask_for_approval() {
         let members = world.get("/v1/members").await.json();
         assert!(members["members"][1]["next"].is_null(), "{members}");
         let got = world.post("/v1/members/2:approve").await;
-        got.is_problem(409, "config-unfit", None);
+        got.assert_problem(409, "config-unfit", None);
     });
 }
 
@@ -120,9 +120,11 @@ fn a_used_invitation_is_withdrawn_by_removing_its_server() {
         let proof = format!("secret={}", invite(&world, "role=observer").await);
         assert_eq!(join(&world, &proof).await.status, 200);
         let got = world.post(&format!("/v1/members:uninvite?{proof}")).await;
-        got.is_problem(404, "not-found", None);
+        got.assert_problem(404, "not-found", None);
         assert!(got.text.contains("tenure member remove 2"), "{}", got.text);
-        let got = world.ask(Method::DELETE, "/v1/members/2", &[], "").await;
+        let got = world
+            .request(Method::DELETE, "/v1/members/2", &[], "")
+            .await;
         assert_eq!(got.status, 200, "{}", got.text);
         assert_eq!(join(&world, &proof).await.str("code"), "invitation-used");
     });
@@ -139,20 +141,20 @@ fn an_operator_adds_changes_and_removes_members() {
         // The server requests its data by its number. A server with another address is refused.
         assert_eq!(join(&world, "id=2").await.json()["id"], 2);
         let got = world.post("/v1/members:join?id=2&peer=127.0.0.1:1").await;
-        got.is_problem(400, "bad-value", Some("peer"));
+        got.assert_problem(400, "bad-value", Some("peer"));
         // A voter must not start without its data.
         let got = join(&world, "id=1").await;
-        got.is_problem(409, "config-unfit", Some("id"));
+        got.assert_problem(409, "config-unfit", Some("id"));
         assert!(got.text.contains("tenure member replace 1"), "{}", got.text);
 
         let got = world.post("/v1/members/2:role?role=boss").await;
-        got.is_problem(400, "bad-value", Some("role"));
+        got.assert_problem(400, "bad-value", Some("role"));
         let got = world.post("/v1/members/2:dance").await;
-        got.is_problem(404, "not-found", None);
+        got.assert_problem(404, "not-found", None);
         let got = world.post("/v1/members/1:role?role=observer").await;
-        got.is_problem(409, "config-unfit", None);
+        got.assert_problem(409, "config-unfit", None);
         let removed = world
-            .ask(Method::DELETE, "/v1/members/2?by=ann", &[], "")
+            .request(Method::DELETE, "/v1/members/2?by=ann", &[], "")
             .await;
         assert_eq!(removed.status, 200, "{}", removed.text);
         let members = world.get("/v1/members").await.json();
@@ -163,7 +165,7 @@ fn an_operator_adds_changes_and_removes_members() {
         );
         join(&world, "id=2")
             .await
-            .is_problem(404, "not-found", None);
+            .assert_problem(404, "not-found", None);
         // The number is not reused.
         let got = world
             .post(&format!("/v1/members?{NEW}&role=observer"))
@@ -196,7 +198,9 @@ fn a_member_whose_answer_was_lost_is_added_once() {
         assert_eq!((again.text, members().await), (already(&first), 2));
 
         // A member that was removed since, or that has another address, counts as another server.
-        world.ask(Method::DELETE, "/v1/members/3", &[], "").await;
+        world
+            .request(Method::DELETE, "/v1/members/3", &[], "")
+            .await;
         assert_eq!(world.post(&add).await.json()["id"], 4);
         let other = world
             .post("/v1/members?peer=127.0.0.1:7642&role=observer")
@@ -205,7 +209,7 @@ fn a_member_whose_answer_was_lost_is_added_once() {
         let unknown = world
             .post("/v1/members/3:replace?peer=127.0.0.1:7652")
             .await;
-        unknown.is_problem(404, "not-found", None);
+        unknown.assert_problem(404, "not-found", None);
     });
 }
 
@@ -223,12 +227,15 @@ fn a_server_that_only_votes_takes_no_clients() {
         ];
         let votes = Membership::new(Epoch::new(2), Slot::new(9), seats).expect("two may lead");
         let shared = super::test_server::config(3).shared().clone();
-        let config = Config::seen_by(NodeId::new(1), shared, votes);
+        let config = Config::with_membership(NodeId::new(1), shared, votes);
         let world = World::with_config(config).await;
         let lock = "/v1/locks/a";
-        world.post(lock).await.is_problem(503, "not-ready", None);
+        world
+            .post(lock)
+            .await
+            .assert_problem(503, "not-ready", None);
         let got = world.get("/v1/locks").await;
-        got.is_problem(503, "not-ready", None);
+        got.assert_problem(503, "not-ready", None);
         assert_eq!(world.get("/healthz").await.status, 200);
     });
 }

@@ -15,7 +15,7 @@ const LOCK: &str = "/v1/locks/deploy/prod";
 
 impl World {
     /// The value of this series in `/metrics`.
-    pub(super) async fn measured(&self, series: &str) -> f64 {
+    pub(super) async fn metric(&self, series: &str) -> f64 {
         let text = self.get("/metrics").await.text;
         let mut lines = text.lines().filter_map(|line| line.rsplit_once(' '));
         let found = lines.find(|(name, _)| *name == series);
@@ -31,7 +31,7 @@ fn a_scrape_holds_what_happened() {
     test(async {
         let world = World::real().await;
         assert!(
-            world.measured(HELD).await == 0.0,
+            world.metric(HELD).await == 0.0,
             "it is there before it is needed"
         );
 
@@ -53,7 +53,7 @@ fn a_scrape_holds_what_happened() {
             ("tenure_grants", 1.0),
             ("tenure_tickets", 0.0),
         ] {
-            let found = world.measured(series).await;
+            let found = world.metric(series).await;
             assert!(found == value, "{series} is {found}, not {value}");
         }
         for series in [
@@ -61,7 +61,7 @@ fn a_scrape_holds_what_happened() {
             "tenure_log_records_total",
             "tenure_log_sync_duration_seconds_count",
         ] {
-            assert!(world.measured(series).await > 0.0, "{series}");
+            assert!(world.metric(series).await > 0.0, "{series}");
         }
     });
 }
@@ -80,16 +80,16 @@ fn time_in_the_queue_counts_as_wait_and_not_as_request_duration() {
         let bob = spawn(async move { there.post(&waits).await });
         world.wait_for_queue(LOCK, 1).await;
         // The first answer of the log was that the claim waits.
-        assert!(world.measured(ACQUIRED).await == 2.0);
-        assert!(world.measured(WAITED).await == 0.0);
-        assert!(world.measured("tenure_queue_length{queue=\"line\"}").await == 1.0);
+        assert!(world.metric(ACQUIRED).await == 2.0);
+        assert!(world.metric(WAITED).await == 0.0);
+        assert!(world.metric("tenure_queue_length{queue=\"line\"}").await == 1.0);
 
         let proof = format!("lock-token: {token}");
-        let got = world.ask(Method::DELETE, LOCK, &[&proof], "").await;
+        let got = world.request(Method::DELETE, LOCK, &[&proof], "").await;
         assert_eq!(got.status, 200);
         assert_eq!(bob.await.expect("it does not panic").status, 200);
-        assert!(world.measured(ACQUIRED).await == 2.0);
-        assert!(world.measured(WAITED).await == 1.0);
+        assert!(world.metric(ACQUIRED).await == 2.0);
+        assert!(world.metric(WAITED).await == 1.0);
     });
 }
 
@@ -110,23 +110,23 @@ fn a_blocking_holder_is_named_after_the_next_scrape() {
         assert!(!world.get("/metrics").await.text.contains("alice"));
         // The node updates these metrics when it has something to do.
         world.wait_for_queue(LOCK, 1).await;
-        assert!(world.measured(ALICE).await == 1.0);
-        assert!(world.measured(HELD).await == 0.0);
+        assert!(world.metric(ALICE).await == 1.0);
+        assert!(world.metric(HELD).await == 0.0);
 
         let proof = format!("lock-token: {token}");
-        let got = world.ask(Method::DELETE, LOCK, &[&proof], "").await;
+        let got = world.request(Method::DELETE, LOCK, &[&proof], "").await;
         assert_eq!(got.status, 200);
         assert_eq!(bob.await.expect("it does not panic").status, 200);
-        assert!(world.measured(HELD).await == 1.0);
+        assert!(world.metric(HELD).await == 1.0);
         assert!(
             world
-                .measured("tenure_grants_ended_total{how=\"released\"}")
+                .metric("tenure_grants_ended_total{how=\"released\"}")
                 .await
                 == 1.0
         );
         assert!(
             world
-                .measured("tenure_log_decision_duration_seconds_count")
+                .metric("tenure_log_decision_duration_seconds_count")
                 .await
                 > 2.0
         );
@@ -145,7 +145,9 @@ fn the_largest_work_queues_are_measured_after_the_next_scrape() {
             assert_eq!(world.post(&push).await.status, 200);
         }
         let failing = world.post("/v1/queues/q:take").await;
-        world.by_grant(Method::POST, &failing, ":fail").await;
+        world
+            .request_with_grant(Method::POST, &failing, ":fail")
+            .await;
         world.post("/v1/queues/q:take").await;
         world.post("/v1/queues/q:take").await;
         // Items grow older while the log has no new entry.
@@ -155,7 +157,7 @@ fn the_largest_work_queues_are_measured_after_the_next_scrape() {
         world.get("/v1/queues").await;
         let measured = async |name: &str| {
             let series = format!(r#"tenure_work_queue_{name}{{queue="q",zone="default"}}"#);
-            world.measured(&series).await
+            world.metric(&series).await
         };
         for (name, value) in [("depth", 3.0), ("taken", 2.0), ("failed", 1.0)] {
             assert!(measured(name).await == value, "{name}");
@@ -164,7 +166,7 @@ fn the_largest_work_queues_are_measured_after_the_next_scrape() {
         let text = world.get("/metrics").await.text;
         assert_eq!(text.matches("tenure_work_queue_depth{").count(), 100);
         let pushed = r#"tenure_request_duration_seconds_count{operation="push"}"#;
-        assert!(world.measured(pushed).await == 106.0);
+        assert!(world.metric(pushed).await == 106.0);
     });
 }
 
@@ -178,18 +180,18 @@ fn a_wrong_token_is_counted() {
             .str("token");
         let (fence, _) = token.split_once('.').expect("fence and secret");
         let wrong = format!("lock-token: {fence}.{}", "0".repeat(64));
-        let got = world.ask(Method::DELETE, LOCK, &[&wrong], "").await;
-        got.is_problem(403, "bad-proof", None);
-        assert!(world.measured("tenure_wrong_proofs_total").await == 1.0);
+        let got = world.request(Method::DELETE, LOCK, &[&wrong], "").await;
+        got.assert_problem(403, "bad-proof", None);
+        assert!(world.metric("tenure_wrong_proofs_total").await == 1.0);
     });
 }
 
 #[test]
 fn without_a_quorum_metrics_are_told_all_the_same() {
     test(async {
-        let world = World::of_servers(3).await;
+        let world = World::with_servers(3).await;
         assert_eq!(world.get("/readyz").await.status, 503);
-        assert!(world.measured("tenure_has_leader").await == 0.0);
+        assert!(world.metric("tenure_has_leader").await == 0.0);
     });
 }
 
@@ -199,7 +201,7 @@ fn a_server_says_how_it_is_in_the_numbers_of_its_metrics() {
         let world = World::real().await;
         world.post(&format!("{LOCK}?holder=alice")).await;
 
-        let status = world.ask_leader(&Method::GET, "/v1/server", &[], "");
+        let status = world.request_leader(&Method::GET, "/v1/server", &[], "");
         let status = status.await.json();
 
         assert_eq!(status["state"], "leader");
@@ -214,7 +216,7 @@ fn a_server_says_how_it_is_in_the_numbers_of_its_metrics() {
         ] {
             let told = status[field].as_f64().unwrap_or_default();
             assert!(told > 0.0, "{field} of {status}");
-            assert!(told == world.measured(series).await, "{field} of {status}");
+            assert!(told == world.metric(series).await, "{field} of {status}");
         }
     });
 }
@@ -232,7 +234,7 @@ fn many_status_requests_are_one_query_to_another_server() {
         drop(spawn(async move {
             loop {
                 let (incoming, _) = other.accept().await;
-                let mut stream = incoming.greet().await.expect("there is nothing to do");
+                let mut stream = incoming.handshake().await.expect("there is nothing to do");
                 count.fetch_add(1, Ordering::Relaxed);
                 drop(stream.read(&mut BytesMut::new()).await);
                 let mut answer = BytesMut::from("HTTP/1.1 200 OK\r\n\r\n{\"id\":2}");

@@ -4,10 +4,10 @@
 use super::test_server::{TestResponse, World, test};
 use crate::api::openapi::DOCUMENT;
 use crate::api::operation::ApiOperation;
-use crate::api::route_lookup::find;
+use crate::api::route_lookup::find_operation;
 use crate::api::routes::OPERATIONS;
-use crate::client::escaped;
-use crate::request::path::is_of_zone;
+use crate::client::percent_encode;
+use crate::request::path::is_zone_scoped;
 use http::{Method, StatusCode, Uri};
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -24,7 +24,7 @@ impl ApiOperation {
     /// The address of the operation, with the values of `given` for its parameters.
     pub(super) fn address(&self, given: &BTreeMap<&str, String>) -> String {
         let mut address = self.path.to_owned();
-        for name in self.places() {
+        for name in self.path_parameters() {
             let value = given.get(name).cloned();
             let value = value.unwrap_or_else(|| text(&self.example_of(name)));
             let value = value.replace('/', "%2F");
@@ -52,13 +52,13 @@ fn operation_at(method: &Method, path: &str) -> Option<&'static ApiOperation> {
     let in_zone = path.strip_prefix("/v1/zones/");
     let in_zone = in_zone.and_then(|rest| rest.split_once('/'));
     let in_zone = in_zone.map(|(_, rest)| format!("/v1/{rest}"));
-    let in_zone = in_zone.filter(|path| is_of_zone(path));
-    let found = find(method, in_zone.as_deref().unwrap_or(path)).ok()??;
+    let in_zone = in_zone.filter(|path| is_zone_scoped(path));
+    let found = find_operation(method, in_zone.as_deref().unwrap_or(path)).ok()??;
     Some(found.0).filter(|_| method != Method::HEAD)
 }
 
 /// Fails if the document does not describe this response.
-pub(super) fn is_documented(method: &Method, uri: &Uri, got: &TestResponse) {
+pub(super) fn assert_documented(method: &Method, uri: &Uri, got: &TestResponse) {
     let Some(operation) = operation_at(method, uri.path()) else {
         assert!(
             !got.status.is_success() || is_page(uri.path()),
@@ -94,7 +94,10 @@ pub(super) fn is_documented(method: &Method, uri: &Uri, got: &TestResponse) {
     }
     let body = got.json();
     if let Some(code) = body["code"].as_str().filter(|_| !got.status.is_success()) {
-        let codes = operation.problems().remove(&status).unwrap_or_default();
+        let codes = operation
+            .error_codes_by_status()
+            .remove(&status)
+            .unwrap_or_default();
         assert!(
             codes.contains(&code),
             "{} does not say `{code}`: {}",
@@ -115,7 +118,7 @@ async fn world_of_examples() -> (World, BTreeMap<&'static str, String>) {
         .await;
     let waits = format!("/v1/locks/deploy%2Fprod?holder=bob&wait=30s&async=true&{shared}");
     let bob = world
-        .ask(Method::POST, &waits, &["idempotency-key: bob"], "")
+        .request(Method::POST, &waits, &["idempotency-key: bob"], "")
         .await;
     let session = world.post("/v1/sessions?identifier=host-7").await;
     // The second user is for the test of the routes, which uses that name.
@@ -139,7 +142,10 @@ async fn world_of_examples() -> (World, BTreeMap<&'static str, String>) {
     );
     for limit in ["per-repo", "per-repo/overrides/web"] {
         let limit = format!("/v1/limits/{limit}?group=repo&max=3");
-        assert_eq!(world.ask(Method::PUT, &limit, &[], "").await.status, 201);
+        assert_eq!(
+            world.request(Method::PUT, &limit, &[], "").await.status,
+            201
+        );
     }
     let given = [
         (
@@ -176,7 +182,7 @@ fn every_example_does_what_it_says() {
                 "approveMember" => drop(given.insert("member", "2".to_owned())),
                 "completeItem" | "failAttempt" => {
                     let taken = world.post("/v1/queues/deploys:take").await;
-                    given.insert("lock", escaped(&taken.str("lock")));
+                    given.insert("lock", percent_encode(&taken.str("lock")));
                     given.insert("Lock-Token", taken.str("token"));
                 }
                 _ => {}
@@ -187,7 +193,7 @@ fn every_example_does_what_it_says() {
                 .map(|name| format!("{name}: {}", given[name]))
                 .collect();
             let mut headers: Vec<&str> = headers.iter().map(String::as_str).collect();
-            let mut said = operation.example();
+            let mut said = operation.example_body();
             for (name, value) in &mut said {
                 match given.get(name.as_str()) {
                     Some(given) if value.is_number() => {
@@ -211,7 +217,7 @@ fn every_example_does_what_it_says() {
             }
             let method = operation.method.parse().expect("it is a method");
             let got = world
-                .ask(method, address.trim_end_matches('?'), &headers, &body)
+                .request(method, address.trim_end_matches('?'), &headers, &body)
                 .await;
             assert!(
                 got.status.is_success(),
@@ -231,12 +237,12 @@ fn every_operation_takes_what_is_written() {
         for operation in OPERATIONS {
             let address = format!("{}?no-such-field=1", operation.address(&given));
             let method = operation.method.parse().expect("it is a method");
-            let got = world.ask(method, &address, &[], "").await;
+            let got = world.request(method, &address, &[], "").await;
             if ["isAlive", "isReady", "showMetrics", "listKeys"].contains(&operation.id) {
                 assert_eq!(got.status, 200, "it looks at no parameters");
                 continue;
             }
-            got.is_problem(400, "unknown-field", Some("no-such-field"));
+            got.assert_problem(400, "unknown-field", Some("no-such-field"));
             let takes = match operation.fields {
                 [] => "this request takes no parameters".to_owned(),
                 fields => format!("this request takes {}", fields.join(", ")),
@@ -256,8 +262,8 @@ fn an_address_refuses_methods_that_no_operation_has() {
                 let is_it = |one: &ApiOperation| one.path == operation.path && one.method == method;
                 if !OPERATIONS.iter().any(is_it) {
                     let method = method.parse().expect("it is a method");
-                    let got = world.ask(method, &address, &[], "").await;
-                    got.is_problem(405, "method-not-allowed", None);
+                    let got = world.request(method, &address, &[], "").await;
+                    got.assert_problem(405, "method-not-allowed", None);
                 }
             }
         }
@@ -279,11 +285,11 @@ fn a_misspelled_verb_is_answered_with_those_that_there_are() {
             ("/v1/locks/a:x?capacity=2", "unknown action `:x`"),
         ] {
             let got = world.post(address).await;
-            got.is_problem(404, "not-found", None);
+            got.assert_problem(404, "not-found", None);
             assert!(got.str("detail").contains(verbs), "{}", got.text);
         }
         // A name may contain a colon.
-        let got = world.ask(Method::DELETE, "/v1/users/cert:ci", &[], "");
+        let got = world.request(Method::DELETE, "/v1/users/cert:ci", &[], "");
         assert!(got.await.str("detail").contains("no user cert:ci"));
     });
 }

@@ -29,7 +29,7 @@ async fn session(world: &World) -> SessionId {
         },
     };
     let mut call = world.gateway.call(request).expect("there is room");
-    match call.reply().await.expect("the node answers") {
+    match call.next_reply().await.expect("the node answers") {
         Reply::Decided {
             answer: Answer::SessionOpened { session, .. },
             ..
@@ -53,7 +53,7 @@ fn a_session_is_ended_by_its_name() {
         );
         assert!(body["remaining_ms"].as_u64().expect("a number") <= 20_000);
         let again = world.post(&kill).await;
-        again.is_problem(404, "no-such-session", None);
+        again.assert_problem(404, "no-such-session", None);
     });
 }
 
@@ -71,7 +71,7 @@ fn a_lock_is_asked_back() {
         let body = got.json();
         assert_eq!((&body["fence"], &body["hard"]), (fence, &false.into()));
         let renewed = world
-            .ask(
+            .request(
                 Method::PATCH,
                 "/v1/locks/a",
                 &[&format!("Lock-Token: {token}")],
@@ -83,7 +83,7 @@ fn a_lock_is_asked_back() {
         assert!((15_000..=20_000).contains(&left), "{left}");
         assert_eq!(body["ttl_ms"], 5_000);
         let hard = world.post(&format!("{revoke}&hard=true")).await;
-        hard.is_problem(400, "unknown-field", Some("hard"));
+        hard.assert_problem(400, "unknown-field", Some("hard"));
     });
 }
 
@@ -112,7 +112,7 @@ fn an_operator_is_told_what_is_wrong_with_a_request() {
             (format!("{id}?{said}"), 405, "method-not-allowed", None),
         ] {
             let got = ask(format!("/v1/sessions/{path}")).await;
-            got.is_problem(status, code, field);
+            got.assert_problem(status, code, field);
         }
         let got = ask(format!("/v1/sessions/{id}:kill?{said}")).await;
         assert_eq!(got.status, 200, "it lives on until then: {}", got.text);
@@ -134,7 +134,7 @@ fn a_lock_taken_from_a_holder_with_a_lock_delay_is_free_later() {
         assert_eq!((&view["state"], &lost["fence"]), (&"delayed".into(), fence));
         assert_eq!(view["holders"].as_array().map(Vec::len), Some(0));
         let refused = world.post("/v1/locks/a").await;
-        refused.is_problem(423, "held", None);
+        refused.assert_problem(423, "held", None);
         let by = &refused.json()["holders"][0];
         assert_eq!((&by["holder"], &by["fence"]), (&"alice".into(), fence));
         let left = by["lock_delay_remaining_ms"].as_u64();
@@ -142,12 +142,12 @@ fn a_lock_taken_from_a_holder_with_a_lock_delay_is_free_later() {
         let beside = world.post("/v1/locks/a?mode=shared").await;
         assert_eq!(beside.status, 200, "{}", beside.text);
         let too_long = world.post("/v1/locks/b?lock_delay=61s").await;
-        too_long.is_problem(400, "bad-value", Some("lock_delay"));
+        too_long.assert_problem(400, "bad-value", Some("lock_delay"));
     });
 }
 
 /// Two claims are listed, page by page.
-async fn are_listed(world: &World, names: [&str; 2]) {
+async fn assert_listed(world: &World, names: [&str; 2]) {
     let page = world.get("/v1/tickets?limit=1").await.json();
     let next = page["cursor"].as_str().expect("there is more");
     let rest = world
@@ -175,11 +175,14 @@ fn the_queue_shows_the_order_of_its_waiters() {
         for (name, priority) in [("bob", ""), ("carol", "&priority=2")] {
             let key = format!("Idempotency-Key: {name}");
             let asked = waits(name, priority);
-            let got = world.ask(Method::POST, &asked, &[&key], "").await;
+            let got = world.request(Method::POST, &asked, &[&key], "").await;
             assert_eq!(got.json()["position"], 1, "{}", got.text);
         }
-        are_listed(&world, ["bob", "carol"]).await;
-        let seen = world.ask(Method::GET, "/v1/locks/a", &[], "").await.json();
+        assert_listed(&world, ["bob", "carol"]).await;
+        let seen = world
+            .request(Method::GET, "/v1/locks/a", &[], "")
+            .await
+            .json();
         let waiters = seen["waiters"].as_array().expect("a list");
         let names: Vec<_> = waiters.iter().map(|one| &one["holder"]).collect();
         assert_eq!(names, ["carol", "bob"]);
@@ -200,33 +203,33 @@ fn the_queue_shows_the_order_of_its_waiters() {
             ("7", 404, "no-such-ticket", None),
             ("x", 400, "bad-value", Some("to")),
         ] {
-            let got = world.ask(Method::POST, &hand(to), &[&token], "").await;
-            got.is_problem(status, code, field);
+            let got = world.request(Method::POST, &hand(to), &[&token], "").await;
+            got.assert_problem(status, code, field);
         }
-        let got = world.ask(Method::POST, &hand(to), &[&token], "").await;
+        let got = world.request(Method::POST, &hand(to), &[&token], "").await;
         assert_eq!(got.json()["to"], to, "{}", got.text);
         let bob = waits("bob", "").replace("&async=true", "");
         let key = ["Idempotency-Key: bob"];
-        let got = world.ask(Method::POST, &bob, &key, "").await;
+        let got = world.request(Method::POST, &bob, &key, "").await;
         assert_eq!(got.json()["holder"], "bob", "{}", got.text);
         world
             .get(&place)
             .await
-            .is_problem(404, "no-such-ticket", None);
+            .assert_problem(404, "no-such-ticket", None);
         let place = format!(
             "/v1/tickets/{}",
             waiters[0]["ticket"].as_str().expect("it has one")
         );
         for status in [200, 404] {
-            let got = world.ask(Method::DELETE, &place, &[], "").await;
+            let got = world.request(Method::DELETE, &place, &[], "").await;
             assert_eq!(got.status, status, "{}", got.text);
         }
         world
             .get("/v1/tickets/x")
             .await
-            .is_problem(400, "bad-value", Some("ticket"));
+            .assert_problem(400, "bad-value", Some("ticket"));
         let refused = world.post("/v1/locks/b?priority=10").await;
-        refused.is_problem(400, "bad-value", Some("priority"));
+        refused.assert_problem(400, "bad-value", Some("priority"));
     });
 }
 
@@ -246,10 +249,10 @@ fn the_tag_of_a_lock_is_the_fence_of_its_holder() {
 
         let condition = format!("If-Match: {tag}");
         let force = "/v1/locks/a:force-unlock?hard=true&reason=test";
-        let taken = world.ask(Method::POST, force, &[&condition], "").await;
+        let taken = world.request(Method::POST, force, &[&condition], "").await;
         assert_eq!(taken.json()["fence"].to_string(), fence);
-        let again = world.ask(Method::POST, force, &[&condition], "").await;
-        again.is_problem(412, "fence-changed", None);
+        let again = world.request(Method::POST, force, &[&condition], "").await;
+        again.assert_problem(412, "fence-changed", None);
         let free = world.get("/v1/locks/b").await;
         assert!(!free.headers.contains_key("etag"), "it is free");
     });
@@ -261,7 +264,7 @@ fn what_ends_with_a_lock_is_told() {
         let world = World::real().await;
         let all = r#"{"all":[{"lock":"part/a"},{"lock":"part/b"},{"lock":"part/c"}]}"#;
         let head = ["content-type: application/json"];
-        let got = world.ask(Method::POST, "/v1/locks", &head, all).await;
+        let got = world.request(Method::POST, "/v1/locks", &head, all).await;
         assert_eq!(got.status, 200, "{}", got.text);
         let fence = got.json()["fence"].to_string();
         let others = serde_json::json!(["part/a", "part/c"]);

@@ -52,12 +52,12 @@ fn an_address_that_others_read_otherwise_is_refused() {
     test(async {
         let world = World::real().await;
         for method in [M::GET, M::POST, M::PATCH, M::DELETE] {
-            let got = world.ask(method, r"/v1/locks/a\b", &[], "").await;
-            got.is_problem(400, "bad-value", Some("path"));
+            let got = world.request(method, r"/v1/locks/a\b", &[], "").await;
+            got.assert_problem(400, "bad-value", Some("path"));
             assert!(got.text.contains("%5C"), "{}", got.text);
         }
-        let put = world.ask(M::PUT, r"/v1/zones/a\b", &[], "").await;
-        put.is_problem(400, "bad-value", Some("path"));
+        let put = world.request(M::PUT, r"/v1/zones/a\b", &[], "").await;
+        put.assert_problem(400, "bad-value", Some("path"));
         let escaped = world.post(r"/v1/locks/a%5Cb?holder=CORP\ann").await;
         assert_eq!(
             (&*escaped.str("lock"), &*escaped.str("holder")),
@@ -75,7 +75,7 @@ fn a_query_is_read_from_its_body_too() {
         }
         let found = async |query: &str, header: &str, body: &str| {
             let address = format!("/v1/locks{query}");
-            let got = world.ask(M::GET, &address, &[header], body).await;
+            let got = world.request(M::GET, &address, &[header], body).await;
             assert_eq!(got.status, 200, "{}", got.text);
             let json = got.json();
             let locks = json["locks"].as_array().expect("a list").iter();
@@ -94,7 +94,7 @@ fn a_query_is_read_from_its_body_too() {
         );
         // The cursor belongs to the list that the body describes.
         let got = world.get(&format!("/v1/locks?cursor={cursor}")).await;
-        got.is_problem(400, "bad-value", Some("cursor"));
+        got.assert_problem(400, "bad-value", Some("cursor"));
         for address in [
             "/v1/locks",
             "/v1/locks/a",
@@ -105,8 +105,8 @@ fn a_query_is_read_from_its_body_too() {
             "/v1/server",
             "/v1/cluster",
         ] {
-            let got = world.ask(M::GET, address, &[FORM], "colour=red").await;
-            got.is_problem(400, "unknown-field", Some("colour"));
+            let got = world.request(M::GET, address, &[FORM], "colour=red").await;
+            got.assert_problem(400, "unknown-field", Some("colour"));
         }
     });
 }

@@ -18,13 +18,13 @@ fn only_a_server_that_serves_is_ready() {
             (got.status.as_u16(), got.str("status").as_str()),
             (200, "ready")
         );
-        let alone = World::of_servers(3).await;
+        let alone = World::with_servers(3).await;
         assert_eq!(alone.get("/healthz").await.status, 200);
         let got = alone.get("/readyz").await;
-        got.is_problem(503, "no-quorum", None);
+        got.assert_problem(503, "no-quorum", None);
         assert_eq!(got.header("retry-after"), "1");
         assert_eq!(
-            alone.ask(Method::HEAD, "/readyz", &[], "").await.status,
+            alone.request(Method::HEAD, "/readyz", &[], "").await.status,
             503
         );
     });

@@ -35,11 +35,14 @@ fn pages_can_only_be_read() {
             "/ca.crt",
         ] {
             let got = world.post(page).await;
-            got.is_problem(405, "method-not-allowed", None);
+            got.assert_problem(405, "method-not-allowed", None);
             assert_eq!(got.header("allow"), "GET", "{page}");
         }
         for other in ["//", "/uix", "/docs/", "/docs/a/b", "/ca.crt/"] {
-            world.post(other).await.is_problem(404, "not-found", None);
+            world
+                .post(other)
+                .await
+                .assert_problem(404, "not-found", None);
         }
     });
 }

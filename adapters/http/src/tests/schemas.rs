@@ -33,7 +33,7 @@ pub(super) fn check(operation: &ApiOperation, status: &str, kind: &str, body: &V
 
 #[test]
 fn the_schema_of_a_ttl_accepts_what_the_server_accepts() {
-    let schema = crate::request::params::described("ttl").schema();
+    let schema = crate::request::params::find_spec("ttl").schema();
     for ttl in ["1500", "60s", "1m30s", "1.5h", "none", "connection"] {
         assert!(jsonschema::is_valid(&schema, &ttl.into()), "{ttl}");
     }

@@ -23,21 +23,27 @@ impl Client {
         }
     }
 
-    async fn ask(&self, world: &World, method: M, address: &str) -> TestResponse {
-        world.ask(method, address, &[&self.header], "").await
+    async fn request(&self, world: &World, method: M, address: &str) -> TestResponse {
+        world.request(method, address, &[&self.header], "").await
     }
 
     /// Sends a request to the address of the session.
-    async fn on_itself(&self, world: &World, method: M, verb: &str) -> TestResponse {
+    async fn request_on_session(&self, world: &World, method: M, verb: &str) -> TestResponse {
         let address = format!("/v1/sessions/{}{verb}", self.id);
-        self.ask(world, method, &address).await
+        self.request(world, method, &address).await
     }
 
     /// Sends a request with the token of a grant.
-    async fn with(&self, world: &World, token: &str, method: M, address: &str) -> TestResponse {
+    async fn request_with_token(
+        &self,
+        world: &World,
+        token: &str,
+        method: M,
+        address: &str,
+    ) -> TestResponse {
         let token = format!("lock-token: {token}");
         let headers = [self.header.as_str(), &token];
-        world.ask(method, address, &headers, "").await
+        world.request(method, address, &headers, "").await
     }
 }
 
@@ -48,7 +54,7 @@ fn a_lock_is_entered_again_and_left_as_often() {
         let alice = Client::open(&world, "identifier=alice").await;
         let enter = async |seq: u32| {
             let address = format!("{A}?reentrant=true&seq={seq}");
-            alice.ask(&world, M::POST, &address).await
+            alice.request(&world, M::POST, &address).await
         };
         let first = enter(1).await;
         assert_eq!(first.str("holder"), "alice", "{}", first.text);
@@ -65,11 +71,13 @@ fn a_lock_is_entered_again_and_left_as_often() {
         let token = first.str("token");
         let leave = async |said: &str| {
             let address = format!("{A}?{said}");
-            alice.with(&world, &token, M::DELETE, &address).await
+            alice
+                .request_with_token(&world, &token, M::DELETE, &address)
+                .await
         };
         leave("")
             .await
-            .is_problem(400, "invalid-command-body", None);
+            .assert_problem(400, "invalid-command-body", None);
         for _ in 0..2 {
             let left = leave("seq=3").await.json();
             assert_eq!(
@@ -78,7 +86,7 @@ fn a_lock_is_entered_again_and_left_as_often() {
             );
         }
         let held = world.post("/v1/locks/a?holder=bob").await;
-        held.is_problem(423, "held", None);
+        held.assert_problem(423, "held", None);
         enter(4).await;
         for _ in 0..2 {
             // A key is as good as a number.
@@ -87,7 +95,7 @@ fn a_lock_is_entered_again_and_left_as_often() {
                 &format!("lock-token: {token}"),
                 "idempotency-key: x",
             ];
-            let left = world.ask(M::DELETE, A, &headers, "").await;
+            let left = world.request(M::DELETE, A, &headers, "").await;
             assert_eq!(left.json()["entered"], 1, "{}", left.text);
         }
         let left = leave("seq=5").await.json();
@@ -104,10 +112,12 @@ fn all_entries_are_left_at_once() {
         let mut token = String::new();
         for seq in 1..=3 {
             let address = format!("{A}?reentrant=true&seq={seq}&holder=h");
-            token = alice.ask(&world, M::POST, &address).await.str("token");
+            token = alice.request(&world, M::POST, &address).await.str("token");
         }
         let address = format!("{A}?all_entries=true");
-        let got = alice.with(&world, &token, M::DELETE, &address).await;
+        let got = alice
+            .request_with_token(&world, &token, M::DELETE, &address)
+            .await;
         assert_eq!(got.status, 200, "{}", got.text);
         assert_eq!(world.get(A).await.json()["state"], "free");
     });
@@ -119,19 +129,21 @@ fn the_locks_of_a_session_end_with_it() {
     test(async {
         let world = World::real().await;
         let alice = Client::open(&world, "ttl=4s").await;
-        let got = alice.ask(&world, M::POST, "/v1/locks/a?seq=1").await;
+        let got = alice.request(&world, M::POST, "/v1/locks/a?seq=1").await;
         assert_eq!(got.status, 200, "{}", got.text);
         assert_eq!(got.json()["ttl_ms"], serde_json::Value::Null);
-        let kept = alice.on_itself(&world, M::POST, ":keepalive").await;
+        let kept = alice
+            .request_on_session(&world, M::POST, ":keepalive")
+            .await;
         assert_eq!(kept.json()["ttl_ms"], 4_000, "{}", kept.text);
         let bob = world.post("/v1/locks/a?holder=bob&wait=20s").await;
         assert_eq!(bob.str("holder"), "bob");
         for (method, verb) in [(M::POST, ":keepalive"), (M::GET, ""), (M::DELETE, "")] {
-            let got = alice.on_itself(&world, method, verb).await;
-            got.is_problem(410, "session-gone", None);
+            let got = alice.request_on_session(&world, method, verb).await;
+            got.assert_problem(410, "session-gone", None);
         }
-        let got = alice.ask(&world, M::POST, "/v1/locks/b?seq=2").await;
-        got.is_problem(410, "session-gone", None);
+        let got = alice.request(&world, M::POST, "/v1/locks/b?seq=2").await;
+        got.assert_problem(410, "session-gone", None);
     });
 }
 
@@ -140,10 +152,12 @@ fn closing_a_session_releases_all_of_its_locks() {
     test(async {
         let world = World::real().await;
         let alice = Client::open(&world, "").await;
-        alice.ask(&world, M::POST, "/v1/locks/a?seq=1").await;
-        let lease = alice.ask(&world, M::POST, "/v1/locks/b?seq=2&ttl=1m").await;
+        alice.request(&world, M::POST, "/v1/locks/a?seq=1").await;
+        let lease = alice
+            .request(&world, M::POST, "/v1/locks/b?seq=2&ttl=1m")
+            .await;
         assert_eq!(lease.json()["session"], serde_json::Value::Null);
-        let got = alice.on_itself(&world, M::DELETE, "").await;
+        let got = alice.request_on_session(&world, M::DELETE, "").await;
         assert_eq!(
             (got.status.as_u16(), got.str("session")),
             (200, alice.id.clone())
@@ -153,10 +167,10 @@ fn closing_a_session_releases_all_of_its_locks() {
         // release.
         assert_eq!(world.get("/v1/locks/b").await.json()["state"], "held");
         let token = format!("lock-token: {}", lease.str("token"));
-        let got = world.ask(M::DELETE, "/v1/locks/b", &[&token], "").await;
+        let got = world.request(M::DELETE, "/v1/locks/b", &[&token], "").await;
         assert_eq!(got.status, 200, "{}", got.text);
-        let again = alice.on_itself(&world, M::DELETE, "").await;
-        again.is_problem(410, "session-gone", None);
+        let again = alice.request_on_session(&world, M::DELETE, "").await;
+        again.assert_problem(410, "session-gone", None);
     });
 }
 
@@ -167,17 +181,17 @@ fn a_client_that_remembers_its_secret_finds_all_it_has() {
         let world = Arc::new(World::real().await);
         let other = world.post("/v1/locks/b?holder=bob").await.str("token");
         let alice = Client::open(&world, "identifier=alice&threads=true").await;
-        let held = alice.ask(&world, M::POST, "/v1/locks/a?seq=1").await;
+        let held = alice.request(&world, M::POST, "/v1/locks/a?seq=1").await;
         let waits = spawn({
             let (world, header) = (Arc::clone(&world), alice.header.clone());
             async move {
                 let address = "/v1/locks/b?seq=2&done_through=0&wait=20s";
-                world.ask(M::POST, address, &[&header], "").await
+                world.request(M::POST, address, &[&header], "").await
             }
         });
         world.wait_for_queue("/v1/locks/b", 1).await;
         waits.abort();
-        let got = alice.on_itself(&world, M::GET, "").await;
+        let got = alice.request_on_session(&world, M::GET, "").await;
         assert_eq!(got.header("cache-control"), "no-store");
         let body = got.json();
         assert_eq!(
@@ -196,15 +210,15 @@ fn a_client_that_remembers_its_secret_finds_all_it_has() {
         );
 
         let bobs = format!("lock-token: {other}");
-        world.ask(M::DELETE, "/v1/locks/b", &[&bobs], "").await;
-        let body = alice.on_itself(&world, M::GET, "").await.json();
+        world.request(M::DELETE, "/v1/locks/b", &[&bobs], "").await;
+        let body = alice.request_on_session(&world, M::GET, "").await.json();
         assert_eq!(body["tickets"].as_array().map(Vec::len), Some(0));
         let token = body["grants"][1]["token"].as_str().expect("it has it now");
         let again = "/v1/locks/b?seq=2&done_through=0&wait=20s";
-        let retried = alice.ask(&world, M::POST, again).await;
+        let retried = alice.request(&world, M::POST, again).await;
         assert_eq!(retried.str("token"), token);
         let got = alice
-            .with(&world, token, M::DELETE, "/v1/locks/b?seq=3")
+            .request_with_token(&world, token, M::DELETE, "/v1/locks/b?seq=3")
             .await;
         assert_eq!(got.status, 200, "{}", got.text);
     });
@@ -218,13 +232,13 @@ fn a_session_leaves_a_queue() {
         assert_eq!(world.post(A).await.status, 200);
         let alice = Client::open(&world, "").await;
         let address = format!("{A}?seq=1&wait=1h&async=true");
-        let ticket = alice.ask(&world, M::POST, &address).await.str("ticket");
+        let ticket = alice.request(&world, M::POST, &address).await.str("ticket");
         let leave = |more: &str| format!("/v1/tickets/{ticket}{more}");
-        let got = world.ask(M::DELETE, &leave(""), &[], "").await;
-        got.is_problem(404, "no-such-ticket", None);
-        let got = alice.ask(&world, M::DELETE, &leave("")).await;
-        got.is_problem(400, "missing", Some("seq"));
-        let got = alice.ask(&world, M::DELETE, &leave("?seq=2")).await;
+        let got = world.request(M::DELETE, &leave(""), &[], "").await;
+        got.assert_problem(404, "no-such-ticket", None);
+        let got = alice.request(&world, M::DELETE, &leave("")).await;
+        got.assert_problem(400, "missing", Some("seq"));
+        let got = alice.request(&world, M::DELETE, &leave("?seq=2")).await;
         assert_eq!(got.status, 200, "{}", got.text);
         world.wait_for_queue(A, 0).await;
     });
@@ -237,20 +251,20 @@ fn many_grants_have_pages() {
         let alice = Client::open(&world, "ttl=1h").await;
         for seq in 1..=1001 {
             let address = format!("/v1/locks/{seq}?seq={seq}");
-            assert_eq!(alice.ask(&world, M::POST, &address).await.status, 200);
+            assert_eq!(alice.request(&world, M::POST, &address).await.status, 200);
         }
-        let first = alice.on_itself(&world, M::GET, "").await.json();
+        let first = alice.request_on_session(&world, M::GET, "").await.json();
         let next = format!(
             "?cursor={}",
             first["cursor"].as_str().expect("there is more")
         );
-        let rest = alice.on_itself(&world, M::GET, &next).await.json();
+        let rest = alice.request_on_session(&world, M::GET, &next).await.json();
         assert_eq!(first["grants"].as_array().map(Vec::len), Some(1000));
         assert_eq!(rest["grants"].as_array().map(Vec::len), Some(1));
         let last = (&rest["grants"][0]["lock"], &rest["cursor"]);
         assert_eq!(last, (&"1001".into(), &serde_json::Value::Null));
-        let bad = alice.on_itself(&world, M::GET, "?cursor=x").await;
-        bad.is_problem(400, "bad-value", Some("cursor"));
+        let bad = alice.request_on_session(&world, M::GET, "?cursor=x").await;
+        bad.assert_problem(400, "bad-value", Some("cursor"));
     });
 }
 
@@ -263,7 +277,7 @@ fn every_claim_can_be_a_sessions() {
         let alice = Client::open(&world, "threads=true").await;
         let take = async |body: &str| {
             let headers = [&alice.header, JSON];
-            let got = world.ask(M::POST, "/v1/locks", &headers, body).await;
+            let got = world.request(M::POST, "/v1/locks", &headers, body).await;
             assert_eq!(got.str("session"), alice.id, "{}", got.text);
             got.str("lock")
         };
@@ -276,14 +290,14 @@ fn every_claim_can_be_a_sessions() {
         assert_eq!(take(any).await, "c");
         let bob = world.post("/v1/locks/d?holder=bob").await.str("token");
         let wait = "/v1/locks/d?wait=20s&async=true&seq=3";
-        let got = alice.ask(&world, M::POST, wait).await;
+        let got = alice.request(&world, M::POST, wait).await;
         assert_eq!(
             (got.status.as_u16(), &got.json()["kept"]),
             (202, &true.into())
         );
         let token = format!("lock-token: {bob}");
-        world.ask(M::DELETE, "/v1/locks/d", &[&token], "").await;
-        let got = alice.ask(&world, M::POST, wait).await;
+        world.request(M::DELETE, "/v1/locks/d", &[&token], "").await;
+        let got = alice.request(&world, M::POST, wait).await;
         assert_eq!(got.str("session"), alice.id, "{}", got.text);
     });
 }
@@ -305,24 +319,24 @@ fn only_its_client_speaks_in_a_session() {
             header: mallory.header.clone(),
         };
         let token = alice
-            .ask(&world, M::POST, "/v1/locks/a?seq=1")
+            .request(&world, M::POST, "/v1/locks/a?seq=1")
             .await
             .str("token");
         for client in [&forged, &strange] {
             for (method, verb) in [(M::GET, ""), (M::DELETE, ""), (M::POST, ":keepalive")] {
-                let got = client.on_itself(&world, method, verb).await;
-                got.is_problem(403, "bad-proof", None);
+                let got = client.request_on_session(&world, method, verb).await;
+                got.assert_problem(403, "bad-proof", None);
             }
             let got = client
-                .with(&world, &token, M::DELETE, "/v1/locks/a?seq=2")
+                .request_with_token(&world, &token, M::DELETE, "/v1/locks/a?seq=2")
                 .await;
-            got.is_problem(403, "bad-proof", None);
+            got.assert_problem(403, "bad-proof", None);
         }
-        let taken = forged.ask(&world, M::POST, "/v1/locks/b?seq=2").await;
-        taken.is_problem(403, "bad-proof", None);
+        let taken = forged.request(&world, M::POST, "/v1/locks/b?seq=2").await;
+        taken.assert_problem(403, "bad-proof", None);
         let alone = format!("lock-token: {token}");
-        let got = world.ask(M::DELETE, A, &[&alone], "").await;
-        got.is_problem(403, "bad-proof", None);
+        let got = world.request(M::DELETE, A, &[&alone], "").await;
+        got.assert_problem(403, "bad-proof", None);
         assert_eq!(world.get(A).await.json()["state"], "held");
     });
 }
@@ -331,18 +345,20 @@ fn only_its_client_speaks_in_a_session() {
 fn a_session_is_of_one_zone() {
     test(async {
         let world = World::real().await;
-        let made = world.ask(M::PUT, "/v1/zones/prod?locks=9", &[], "").await;
+        let made = world
+            .request(M::PUT, "/v1/zones/prod?locks=9", &[], "")
+            .await;
         assert_eq!(made.status, 200, "{}", made.text);
         let alice = Client::open(&world, "").await;
         let there = "/v1/zones/prod/locks/a?seq=1";
-        let got = alice.ask(&world, M::POST, there).await;
-        got.is_problem(403, "bad-proof", None);
+        let got = alice.request(&world, M::POST, there).await;
+        got.assert_problem(403, "bad-proof", None);
         let got = world.post("/v1/zones/prod/sessions").await;
         let secret = format!("lock-session: {}", got.str("secret"));
-        let got = world.ask(M::POST, there, &[&secret], "").await;
+        let got = world.request(M::POST, there, &[&secret], "").await;
         assert_eq!(got.status, 200, "{}", got.text);
         let its = format!("/v1/zones/prod/sessions/{}", got.str("session"));
-        let seen = world.ask(M::GET, &its, &[&secret], "").await.json();
+        let seen = world.request(M::GET, &its, &[&secret], "").await.json();
         assert_eq!(seen["grants"][0]["lock"], "a", "{seen}");
     });
 }
@@ -353,21 +369,27 @@ fn what_a_holder_does_is_done_in_its_session() {
         let world = World::real().await;
         let alice = Client::open(&world, "").await;
         let token = alice
-            .ask(&world, M::POST, "/v1/locks/a?seq=1")
+            .request(&world, M::POST, "/v1/locks/a?seq=1")
             .await
             .str("token");
-        let ask = async |method, address: &str| alice.with(&world, &token, method, address).await;
+        let ask = async |method, address: &str| {
+            alice
+                .request_with_token(&world, &token, method, address)
+                .await
+        };
         let seen = ask(M::POST, "/v1/locks/a:verify").await.json();
         assert_eq!(seen["held"], true, "{seen}");
         let written = ask(M::POST, "/v1/locks/a:write?seq=2&value=x").await;
         assert_eq!(written.status, 200, "{}", written.text);
-        ask(M::PATCH, A).await.is_problem(409, "not-leased", None);
+        ask(M::PATCH, A)
+            .await
+            .assert_problem(409, "not-leased", None);
         let less = ask(M::PATCH, "/v1/locks/a?mode=shared&seq=3").await;
         assert_eq!(less.json()["mode"], "shared", "{}", less.text);
 
         let wait = "/v1/locks/a?holder=bob&wait=20s&async=true";
         let bob = world
-            .ask(M::POST, wait, &["idempotency-key: bob"], "")
+            .request(M::POST, wait, &["idempotency-key: bob"], "")
             .await;
         let hand = format!("/v1/locks/a:transfer?seq=4&to={}", bob.str("ticket"));
         for _ in 0..2 {
@@ -382,10 +404,10 @@ fn a_number_names_one_request() {
     test(async {
         let world = World::real().await;
         let alice = Client::open(&world, "").await;
-        let ask = async |address: &str| alice.ask(&world, M::POST, address).await;
+        let ask = async |address: &str| alice.request(&world, M::POST, address).await;
         let first = ask("/v1/locks/a?seq=1").await;
         let other = ask("/v1/locks/b?seq=1").await;
-        other.is_problem(409, "request-id-reused", None);
+        other.assert_problem(409, "request-id-reused", None);
         assert_eq!(ask("/v1/locks/b?seq=3&done_through=0").await.status, 200);
         assert_eq!(
             ask("/v1/locks/a?seq=1").await.str("token"),
@@ -394,9 +416,9 @@ fn a_number_names_one_request() {
         assert_eq!(ask("/v1/locks/c?seq=4").await.status, 200);
         ask("/v1/locks/a?seq=1")
             .await
-            .is_problem(409, "forgotten", None);
+            .assert_problem(409, "forgotten", None);
         let far = ask("/v1/locks/d?seq=200&done_through=3").await;
-        far.is_problem(429, "session-busy", None);
+        far.assert_problem(429, "session-busy", None);
     });
 }
 
@@ -429,18 +451,20 @@ fn slips_in_a_session_are_named() {
                 "public_key",
             ),
         ] {
-            let got = alice.ask(&world, M::POST, &address).await;
-            got.is_problem(400, code, Some(field));
+            let got = alice.request(&world, M::POST, &address).await;
+            got.assert_problem(400, code, Some(field));
         }
         let both = [alice.header.as_str(), "idempotency-key: x"];
-        let got = world.ask(M::POST, &format!("{A}?seq=1"), &both, "").await;
-        got.is_problem(400, "bad-value", Some("Idempotency-Key"));
+        let got = world
+            .request(M::POST, &format!("{A}?seq=1"), &both, "")
+            .await;
+        got.assert_problem(400, "bad-value", Some("Idempotency-Key"));
         let free = world.get(A).await.json();
         assert_eq!(free["state"], "free", "nothing changed");
         // The secret may be in the body instead of the header.
         let form = ["content-type: application/x-www-form-urlencoded"];
         let body = format!("session={shown}&seq=1");
-        let got = world.ask(M::POST, A, &form, &body).await;
+        let got = world.request(M::POST, A, &form, &body).await;
         assert_eq!(got.str("session"), alice.id);
     });
 }
@@ -469,10 +493,10 @@ fn a_request_without_its_session_is_asked_for_it() {
             world
                 .post(&address)
                 .await
-                .is_problem(400, code, Some(field));
+                .assert_problem(400, code, Some(field));
         }
         let named = world.post("/v1/sessions?identifier=alice").await;
-        named.is_problem(409, "identifier-in-use", None);
+        named.assert_problem(409, "identifier-in-use", None);
     });
 }
 
@@ -483,7 +507,7 @@ fn a_session_is_opened_once_however_often_it_is_asked_for() {
         let open = async || {
             let address = "/v1/sessions?identifier=alice";
             world
-                .ask(M::POST, address, &["idempotency-key: alice-1"], "")
+                .request(M::POST, address, &["idempotency-key: alice-1"], "")
                 .await
         };
         assert_eq!(open().await.str("secret"), open().await.str("secret"));
@@ -496,11 +520,17 @@ fn a_session_is_told_what_operators_want() {
     test(async {
         let world = World::real().await;
         let alice = Client::open(&world, "ttl=10s").await;
-        let grant = alice.ask(&world, M::POST, "/v1/locks/a?seq=1").await.json();
+        let grant = alice
+            .request(&world, M::POST, "/v1/locks/a?seq=1")
+            .await
+            .json();
         let fence = &grant["fence"];
         let revoke = format!("/v1/locks/a:revoke?fence={fence}&after=20s&reason=x");
         assert_eq!(world.post(&revoke).await.status, 200);
-        let kept = alice.on_itself(&world, M::POST, ":keepalive").await.json();
+        let kept = alice
+            .request_on_session(&world, M::POST, ":keepalive")
+            .await
+            .json();
         assert_eq!(&kept["taken"][0]["fence"], fence, "{kept}");
         let left = kept["taken"][0]["remaining_ms"].as_u64();
         assert!(left.is_some_and(|left| (10_000..=20_000).contains(&left)));
@@ -514,12 +544,14 @@ fn an_identifier_is_the_same_pairs_in_any_order_and_a_selector_finds_them() {
         let open = async |identifier: &str| {
             let body = serde_json::json!({ "identifier": identifier }).to_string();
             let json = "content-type: application/json";
-            world.ask(M::POST, "/v1/sessions", &[json], &body).await
+            world.request(M::POST, "/v1/sessions", &[json], &body).await
         };
         let (web, db) = (r#"{app="web", pid=7u32}"#, r#"{app="db", pid=9u32}"#);
         let first = open(r#" { pid = 7u32,app="web" }"#).await;
         assert_eq!(first.str("identifier"), web);
-        open(web).await.is_problem(409, "identifier-in-use", None);
+        open(web)
+            .await
+            .assert_problem(409, "identifier-in-use", None);
         for (kept, is_doubtful) in [
             (db, false),
             ("web", false),

@@ -9,7 +9,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 use tenure_core::node::Secrets;
 use tenure_core::node::output::{Failure, Reply};
-use tenure_host::publish;
+use tenure_host::config_channel;
 use tenure_rt::connection_limit::ConnectionLimit;
 use tenure_rt::net::{Dialer, Listener, Stream};
 use tenure_rt::tls::OperatorCerts;
@@ -20,10 +20,10 @@ const LOCK: &str = "/v1/locks/deploy/prod";
 pub(super) fn served(world: &World) -> HttpServerConfig {
     HttpServerConfig {
         registry: Registry::new(),
-        config: publish(config(1)).1,
+        config: config_channel(config(1)).1,
         genesis: config(1).shared().encode(),
         sender: world.sender.clone(),
-        places: ConnectionLimit::of_one(8),
+        places: ConnectionLimit::for_one_protocol(8),
         peer: "127.0.0.1:7602".to_owned(),
         keyring: keyring(&Secrets::new([7; 32]), None),
         dialer: Dialer::PLAIN,
@@ -41,13 +41,12 @@ pub(super) async fn serve_at_free_port(world: &World) -> SocketAddr {
     address
 }
 
-pub(super) async fn say(stream: &mut Stream, text: &str) {
+pub(super) async fn send_text(stream: &mut Stream, text: &str) {
     let mut bytes = BytesMut::from(text);
     stream.write_all(&mut bytes).await.expect("it is connected");
 }
 
-/// Reads until `done` is true.
-pub(super) async fn hear(stream: &mut Stream, done: impl Fn(&str) -> bool) -> String {
+pub(super) async fn read_until(stream: &mut Stream, done: impl Fn(&str) -> bool) -> String {
     let mut heard = BytesMut::new();
     let read = clock::timeout(Duration::from_secs(20), async {
         while !done(&String::from_utf8_lossy(&heard)) {
@@ -64,11 +63,11 @@ pub(super) async fn hear(stream: &mut Stream, done: impl Fn(&str) -> bool) -> St
 
 pub(super) async fn exchange(address: SocketAddr, text: &str) -> String {
     let mut stream = Stream::connect(address).await.expect("it listens");
-    say(&mut stream, text).await;
-    hear(&mut stream, |_| false).await
+    send_text(&mut stream, text).await;
+    read_until(&mut stream, |_| false).await
 }
 
-fn sent_away(why: &str) -> String {
+fn refusal_series(why: &str) -> String {
     format!("tenure_connections_refused_total{{listener=\"http\",why=\"{why}\"}}")
 }
 
@@ -106,9 +105,9 @@ fn one_connection_asks_many_times() {
                 "POST /v1/locks/{number} HTTP/1.1\r\nHost: x\r\nContent-Length: {}\r\n\r\n{body}",
                 body.len()
             );
-            say(&mut stream, &request).await;
+            send_text(&mut stream, &request).await;
             let end = format!("\"holder\":\"h{number}\"}}\n");
-            let answer = hear(&mut stream, |text| text.ends_with(&end)).await;
+            let answer = read_until(&mut stream, |text| text.ends_with(&end)).await;
             assert!(answer.starts_with("HTTP/1.1 200 OK\r\n"), "{answer}");
         }
     });
@@ -122,26 +121,26 @@ fn a_lock_lives_by_its_connection() {
         let address = serve_at_free_port(&world).await;
         let request = "POST /v1/locks/deploy/prod?ttl=connection&holder=ann&wait=5s HTTP/1.1\r\nHost: x\r\n\r\n";
         let mut first = Stream::connect(address).await.expect("it listens");
-        say(&mut first, request).await;
-        let answer = hear(&mut first, |text| text.contains("\"holder\":\"ann\"}")).await;
+        send_text(&mut first, request).await;
+        let answer = read_until(&mut first, |text| text.contains("\"holder\":\"ann\"}")).await;
         assert!(answer.contains("\"ttl_ms\":10000"), "{answer}");
-        world.post(LOCK).await.is_problem(423, "held", None);
+        world.post(LOCK).await.assert_problem(423, "held", None);
 
         let mut second = Stream::connect(address).await.expect("it listens");
-        say(&mut second, request).await;
+        send_text(&mut second, request).await;
         drop(first);
-        let answer = hear(&mut second, |text| text.contains("\"holder\":\"ann\"}")).await;
+        let answer = read_until(&mut second, |text| text.contains("\"holder\":\"ann\"}")).await;
         let fence = answer.split("\"fence\":").nth(1).expect("it has one");
         let fence = fence.split(',').next().expect("it is a number");
         let force = format!("{LOCK}:force-unlock?hard=true&reason=test&fence={fence}");
         assert_eq!(world.post(&force).await.status, 200);
-        hear(&mut second, |text| text.ends_with("0\r\n\r\n")).await;
+        read_until(&mut second, |text| text.ends_with("0\r\n\r\n")).await;
 
         let bad = "/v1/locks/deploy/prod?ttl=connection";
         let named = world
-            .ask(Method::POST, bad, &["Idempotency-Key: x"], "")
+            .request(Method::POST, bad, &["Idempotency-Key: x"], "")
             .await;
-        named.is_problem(400, "bad-value", Some("ttl"));
+        named.assert_problem(400, "bad-value", Some("ttl"));
     });
 }
 
@@ -154,13 +153,13 @@ fn the_holder_of_a_revoked_lock_is_told_to_stop_in_time() {
         let mut stream = Stream::connect(address).await.expect("it listens");
         let request =
             "POST /v1/locks/deploy/prod?ttl=connection&holder=ann HTTP/1.1\r\nHost: x\r\n\r\n";
-        say(&mut stream, request).await;
-        hear(&mut stream, |text| text.contains("\"holder\":\"ann\"}")).await;
+        send_text(&mut stream, request).await;
+        read_until(&mut stream, |text| text.contains("\"holder\":\"ann\"}")).await;
         let lock = world.get(LOCK).await.json();
         let fence = &lock["holders"][0]["fence"];
         let revoke = format!("{LOCK}:revoke?reason=test&fence={fence}");
         assert_eq!(world.post(&revoke).await.status, 200);
-        hear(&mut stream, |text| text.ends_with("0\r\n\r\n")).await;
+        read_until(&mut stream, |text| text.ends_with("0\r\n\r\n")).await;
         let lock = world.get(LOCK).await.json();
         assert_eq!(lock["holders"][0]["holder"], "ann", "{lock}");
     });
@@ -174,7 +173,7 @@ fn a_caller_that_hangs_up_leaves_the_queue() {
         assert_eq!(world.post(LOCK).await.status, 200);
         let mut stream = Stream::connect(address).await.expect("it listens");
         let request = "POST /v1/locks/deploy/prod?wait=60s HTTP/1.1\r\nHost: x\r\n\r\n";
-        say(&mut stream, request).await;
+        send_text(&mut stream, request).await;
         world.wait_for_queue(LOCK, 1).await;
         drop(stream);
         world.wait_for_queue(LOCK, 0).await;
@@ -190,8 +189,8 @@ fn a_full_server_says_so_and_is_well() {
         let mut inside = Vec::new();
         for _ in 0..8 {
             let mut stream = Stream::connect(address).await.expect("it listens");
-            say(&mut stream, "GET /healthz HTTP/1.1\r\nHost: x\r\n\r\n").await;
-            hear(&mut stream, |text| text.ends_with("}\n")).await;
+            send_text(&mut stream, "GET /healthz HTTP/1.1\r\nHost: x\r\n\r\n").await;
+            read_until(&mut stream, |text| text.ends_with("}\n")).await;
             inside.push(stream);
         }
         let lock = format!("POST {LOCK} HTTP/1.1\r\nHost: x\r\n\r\n");
@@ -199,7 +198,7 @@ fn a_full_server_says_so_and_is_well() {
         assert!(answer.starts_with("HTTP/1.1 429 "), "{answer}");
         assert!(answer.contains("\"outcome\":\"not_applied\""), "{answer}");
         assert!(answer.contains("limit of 8 connections"), "{answer}");
-        assert!(world.measured(&sent_away("full")).await == 1.0);
+        assert!(world.metric(&refusal_series("full")).await == 1.0);
         assert_eq!(world.get(LOCK).await.json()["state"], "free");
         for path in ["/healthz", "/readyz", "/metrics"] {
             let answer =
@@ -216,7 +215,7 @@ fn garbage_and_giants_are_answered_and_closed() {
         let address = serve_at_free_port(&world).await;
         let answer = exchange(address, "\x16\x03\x01 hello\r\n\r\n").await;
         assert!(answer.starts_with("HTTP/1.1 400 "), "{answer}");
-        assert!(world.measured(&sent_away("garbage")).await == 1.0);
+        assert!(world.metric(&refusal_series("garbage")).await == 1.0);
         let giant = "POST /v1/locks/a HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\
                      Content-Length: 4294967296\r\n\r\n";
         let answer = exchange(address, giant).await;
@@ -243,7 +242,7 @@ fn a_body_that_is_cut_off_changes_nothing() {
         let address = serve_at_free_port(&world).await;
         let mut stream = Stream::connect(address).await.expect("it listens");
         let half = "POST /v1/locks/a HTTP/1.1\r\nHost: x\r\nContent-Length: 30\r\n\r\n{\"holder\":";
-        say(&mut stream, half).await;
+        send_text(&mut stream, half).await;
         drop(stream);
         assert_eq!(world.get("/v1/locks/a").await.json()["state"], "free");
     });

@@ -1,6 +1,6 @@
 //! A cluster of one server without a disk, and a node that replies according to a script.
 
-use super::openapi::is_documented;
+use super::openapi::assert_documented;
 use crate::api::router::Router;
 use crate::context::{AppState, WAIT_MARGIN};
 use crate::handlers::snapshot::BINARY;
@@ -35,7 +35,7 @@ use tenure_core::replica::message::Message;
 use tenure_core::replica::record::{Record, RecoveredState};
 use tenure_host::{
     Appended, DiskJob, Host, HostOptions, Log, NodeInterface, NodeSender, Peers, SealedGroup,
-    SyncMode, publish,
+    SyncMode, config_channel,
 };
 use tenure_rt::net::Dialer;
 use tenure_rt::tls::OperatorCerts;
@@ -68,7 +68,7 @@ impl Log for MemoryLog {
         Ok(NoIo)
     }
 
-    fn promise(&mut self, _: Ballot, _: Option<Membership>) -> DiskJob<()> {
+    fn store_promise(&mut self, _: Ballot, _: Option<Membership>) -> DiskJob<()> {
         Box::new(|| Ok(()))
     }
 
@@ -131,7 +131,7 @@ pub(super) fn boot(config: &Config, now: HostTime) -> Node {
         ..RecoveredState::default()
     };
     let (origin, secrets) = (
-        InitialState::of(config, Fence::new(1000)),
+        InitialState::from_config(config, Fence::new(1000)),
         Secrets::new([9; 32]),
     );
     Node::boot(config, origin, recovered, None, &secrets, Seed::new(1), now)
@@ -171,7 +171,7 @@ impl TestResponse {
     }
 
     /// Asserts that this is an error with this status and code, about this field.
-    pub(super) fn is_problem(&self, status: u16, code: &str, field: Option<&str>) {
+    pub(super) fn assert_problem(&self, status: u16, code: &str, field: Option<&str>) {
         let json = self.json();
         assert_eq!(self.status, status, "{json}");
         assert_eq!(self.header("content-type"), "application/problem+json");
@@ -185,14 +185,14 @@ impl TestResponse {
 impl World {
     /// A cluster of one server, which leads.
     pub(super) async fn real() -> Self {
-        let world = Self::of_servers(1).await;
+        let world = Self::with_servers(1).await;
         // This is answered after the first entry, which tells the server its level.
         assert_eq!(world.get("/v1/locks").await.status, StatusCode::OK);
         world
     }
 
     /// One server of a cluster of `servers`. The others do not run.
-    pub(super) async fn of_servers(servers: u64) -> Self {
+    pub(super) async fn with_servers(servers: u64) -> Self {
         let config = config(servers);
         let node = boot(&config, clock::now());
         Self::start(node, config, WAIT_MARGIN).await
@@ -216,16 +216,16 @@ impl World {
     ) -> Self {
         let (sender, inbox) = NodeSender::new();
         let registry = Registry::new();
-        sender.refused().show(&registry);
+        sender.refused_connections().register(&registry);
         let options = HostOptions {
             me: config.me(),
             sync: SyncMode::Inline,
             metrics: tenure_host::Metrics::new(&registry),
         };
         let genesis = config.shared().encode();
-        let (publisher, published) = publish(config);
+        let (publisher, published) = config_channel(config);
         let host = Host::new(node, MemoryLog::default(), NoIo, inbox, options);
-        let host = host.publishing(publisher);
+        let host = host.with_publisher(publisher);
         drop(spawn(host.run()));
         let (gateway, _) = Gateway::open(&sender).await.expect("the host runs");
         let state = AppState {
@@ -255,7 +255,7 @@ impl World {
     }
 
     /// Sends a request. Headers have the form `name: value`.
-    pub(super) async fn ask(
+    pub(super) async fn request(
         &self,
         method: Method,
         address: &str,
@@ -294,13 +294,13 @@ impl World {
             headers: head.headers,
             text,
         };
-        is_documented(&method, &uri, &got);
+        assert_documented(&method, &uri, &got);
         got
     }
 
     /// Repeats a request until the answer names the leader. A server whose process paused for a
     /// moment first has to lead again.
-    pub(super) async fn ask_leader(
+    pub(super) async fn request_leader(
         &self,
         method: &Method,
         address: &str,
@@ -308,7 +308,7 @@ impl World {
         body: &str,
     ) -> TestResponse {
         loop {
-            let got = self.ask(method.clone(), address, headers, body).await;
+            let got = self.request(method.clone(), address, headers, body).await;
             if !got.text.contains(r#""leader":null"#) {
                 return got;
             }
@@ -317,11 +317,11 @@ impl World {
     }
 
     pub(super) async fn get(&self, address: &str) -> TestResponse {
-        self.ask(Method::GET, address, &[], "").await
+        self.request(Method::GET, address, &[], "").await
     }
 
     pub(super) async fn post(&self, address: &str) -> TestResponse {
-        self.ask(Method::POST, address, &[], "").await
+        self.request(Method::POST, address, &[], "").await
     }
 
     /// Waits until the queue of a lock has this length.

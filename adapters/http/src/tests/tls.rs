@@ -1,8 +1,8 @@
 //! HTTP at a port with TLS.
 
-use super::sockets::{hear, say, served};
+use super::sockets::{read_until, send_text, served};
 use super::test_server::{World, test};
-use crate::client::{HttpRequest, ask_there};
+use crate::client::{HttpRequest, send_to_address};
 use crate::{ClusterTlsInfo, Keyring, SharedKeyring, serve};
 use http::Method;
 use serde_json::Value;
@@ -32,16 +32,16 @@ struct Server {
 impl Server {
     async fn start(world: &World) -> Self {
         let secrets = Secrets::new([7; 32]);
-        let authority = Authorities::of(&secrets).expect("the key is good");
-        let server = LocalCertificate::server(&authority, Vec::new()).expect("the key is good");
-        let root = LocalCertificate::root(&authority).expect("the key is good");
+        let authority = Authorities::from_secrets(&secrets).expect("the key is good");
+        let server = LocalCertificate::for_server(&authority, Vec::new()).expect("the key is good");
+        let root = LocalCertificate::for_root(&authority).expect("the key is good");
         let any = SocketAddr::from(([127, 0, 0, 1], 0));
         let listener = Listener::bind(any).await.expect("a port is free");
         let address = listener.local_addr().expect("it listens");
         let given = OperatorCerts::default();
         let acceptor = TlsAcceptor::new(&server, &given, Port::Http);
         let mut served = served(world);
-        let named: Arc<str> = authority.id().to_string().into();
+        let named: Arc<str> = authority.signing_id().to_string().into();
         let cluster = ClusterTlsInfo {
             certificate: authority.pem().into(),
             authority: Arc::clone(&named),
@@ -51,10 +51,10 @@ impl Server {
         let (keyring, read) = watch::channel(keyring);
         served.keyring = SharedKeyring(read);
         drop(spawn(serve(listener.with_tls(Some(acceptor)), served)));
-        let dialer = |me| Dialer::with(Connector::new(authority.id(), me), OnLoopback::Tls);
+        let dialer = |me| Dialer::with(Connector::new(authority.signing_id(), me), OnLoopback::Tls);
         Self {
             address,
-            authority: authority.id().to_string(),
+            authority: authority.signing_id().to_string(),
             given,
             keyring,
             root: dialer(Some(&root)),
@@ -63,8 +63,8 @@ impl Server {
         }
     }
 
-    async fn says(&self, dialer: &Dialer, ask: &HttpRequest<'_>) -> (u16, Value) {
-        let said = ask_there(dialer, (self.address, "tenure.internal"), ask).await;
+    async fn request(&self, dialer: &Dialer, ask: &HttpRequest<'_>) -> (u16, Value) {
+        let said = send_to_address(dialer, (self.address, "tenure.internal"), ask).await;
         said.expect("it answers")
     }
 }
@@ -83,7 +83,7 @@ fn an_anonymous_client_sees_only_the_health_and_an_operator_everything() {
         let world = World::real().await;
         let server = Server::start(&world).await;
         let healthy = server
-            .says(&server.stranger, &HttpRequest::get("/healthz"))
+            .request(&server.stranger, &HttpRequest::get("/healthz"))
             .await;
         assert_eq!(healthy.0, 200);
         for path in [
@@ -92,7 +92,9 @@ fn an_anonymous_client_sees_only_the_health_and_an_operator_everything() {
             "/v1/config",
             "/metrics",
         ] {
-            let (status, problem) = server.says(&server.stranger, &HttpRequest::get(path)).await;
+            let (status, problem) = server
+                .request(&server.stranger, &HttpRequest::get(path))
+                .await;
             assert_eq!(
                 (status, &problem["code"]),
                 (401, &"unauthenticated".into()),
@@ -100,7 +102,7 @@ fn an_anonymous_client_sees_only_the_health_and_an_operator_everything() {
             );
         }
         let (status, _) = server
-            .says(&server.root, &HttpRequest::get("/v1/locks"))
+            .request(&server.root, &HttpRequest::get("/v1/locks"))
             .await;
         assert_eq!(status, 200);
     });
@@ -113,18 +115,18 @@ fn only_a_server_that_was_invited_hears_the_token_key() {
         let server = Server::start(&world).await;
         let number = [("id", "1"), ("peer", "127.0.0.1:7602")];
         let refused = server
-            .says(&server.stranger, &post("/v1/members:join", &number))
+            .request(&server.stranger, &post("/v1/members:join", &number))
             .await;
         assert_eq!(refused.0, 401, "{}", refused.1);
         let (_, invited) = server
-            .says(&server.root, &post("/v1/members:invite", &[]))
+            .request(&server.root, &post("/v1/members:invite", &[]))
             .await;
         let secret = invited["secret"].as_str().expect("it is invited");
         assert_eq!(secret.len(), 64);
         assert_eq!(&secret[32..], server.authority);
         let join = [("secret", secret), ("peer", "127.0.0.1:9602")];
         let (status, joined) = server
-            .says(&server.stranger, &post("/v1/members:join", &join))
+            .request(&server.stranger, &post("/v1/members:join", &join))
             .await;
         assert_eq!(
             (status, &joined["token_key"]),
@@ -138,7 +140,7 @@ fn only_a_server_that_was_invited_hears_the_token_key() {
             }
         });
         let (status, refused) = server
-            .says(&server.stranger, &post("/v1/members:join", &join))
+            .request(&server.stranger, &post("/v1/members:join", &join))
             .await;
         assert_eq!((status, &refused["code"]), (410, &"invitation-over".into()));
     });
@@ -151,7 +153,7 @@ fn the_token_key_is_told_only_to_a_server_that_was_let_in_and_not_for_ever() {
         let server = Server::start(&world).await;
         let join = async |invite: &[(&str, &str)], peer: &str| {
             let (_, invited) = server
-                .says(&server.root, &post("/v1/members:invite", invite))
+                .request(&server.root, &post("/v1/members:invite", invite))
                 .await;
             let secret = invited["secret"]
                 .as_str()
@@ -159,7 +161,7 @@ fn the_token_key_is_told_only_to_a_server_that_was_let_in_and_not_for_ever() {
                 .to_owned();
             let form = [("secret", secret.as_str()), ("peer", peer)];
             let (_, joined) = server
-                .says(&server.stranger, &post("/v1/members:join", &form))
+                .request(&server.stranger, &post("/v1/members:join", &form))
                 .await;
             (secret, joined)
         };
@@ -172,7 +174,7 @@ fn the_token_key_is_told_only_to_a_server_that_was_let_in_and_not_for_ever() {
         let form = [("secret", secret.as_str()), ("peer", "127.0.0.1:9612")];
         loop {
             let (status, again) = server
-                .says(&server.stranger, &post("/v1/members:join", &form))
+                .request(&server.stranger, &post("/v1/members:join", &form))
                 .await;
             if again["token_key"].is_null() {
                 assert_eq!((status, &again["code"]), (410, &"invitation-over".into()));
@@ -188,11 +190,11 @@ fn only_an_approval_admits_a_server_however_many_changes_come_between() {
         let world = World::real().await;
         let server = Server::start(&world).await;
         let as_root = async |path: &str, form: &[(&str, &str)]| {
-            server.says(&server.root, &post(path, form)).await
+            server.request(&server.root, &post(path, form)).await
         };
         let fill_history = async || {
             for _ in 0..CONFIG_HISTORY_MAX {
-                let set = world.ask(Method::PATCH, "/v1/config?members_min=0", &[], "");
+                let set = world.request(Method::PATCH, "/v1/config?members_min=0", &[], "");
                 assert_eq!(set.await.status, 200);
             }
         };
@@ -201,7 +203,7 @@ fn only_an_approval_admits_a_server_however_many_changes_come_between() {
         let secret = invited["secret"].as_str().expect("it is invited");
         let form = [("secret", secret), ("peer", "127.0.0.1:9602")];
         let ask = post("/v1/members:join", &form);
-        let join = async || server.says(&server.stranger, &ask).await;
+        let join = async || server.request(&server.stranger, &ask).await;
         fill_history().await;
         assert_eq!(join().await.0, 503);
         for role in ["voter", "observer"] {
@@ -210,7 +212,7 @@ fn only_an_approval_admits_a_server_however_many_changes_come_between() {
                 api_key: admin["api_key"].as_str(),
                 ..post("/v1/members/2:role", &form)
             };
-            assert_eq!(server.says(&server.stranger, &by_admin).await.0, 403);
+            assert_eq!(server.request(&server.stranger, &by_admin).await.0, 403);
             assert_eq!(as_root("/v1/members/2:role", &form).await.0, 409);
         }
         fill_history().await;
@@ -228,7 +230,9 @@ fn an_api_key_that_ends_with_the_old_token_key_is_marked() {
         let server = Server::start(&world).await;
         let add = async |user| {
             let form = [("user", user)];
-            let (status, added) = server.says(&server.root, &post("/v1/users", &form)).await;
+            let (status, added) = server
+                .request(&server.root, &post("/v1/users", &form))
+                .await;
             assert_eq!(status, 200, "{added}");
             added["old"] == true
         };
@@ -244,7 +248,7 @@ fn an_api_key_that_ends_with_the_old_token_key_is_marked() {
         let forgets = |keyring: &mut Keyring| keyring.authority = server.authority.as_str().into();
         server.keyring.send_modify(forgets);
         let (_, listed) = server
-            .says(&server.root, &HttpRequest::get("/v1/users"))
+            .request(&server.root, &HttpRequest::get("/v1/users"))
             .await;
         let users = listed["users"].as_array().expect("there are some").iter();
         let old = users.filter(|user| user["api_keys"][0]["old"] == true);
@@ -261,8 +265,8 @@ async fn begin(
 ) -> Stream {
     let mut stream = dialer.connect(server.address).await.expect("it listens");
     let text = format!("{request}\r\nHost: tenure.internal\r\nContent-Length: 0\r\n\r\n");
-    say(&mut stream, &text).await;
-    hear(&mut stream, done).await;
+    send_text(&mut stream, &text).await;
+    read_until(&mut stream, done).await;
     stream
 }
 
@@ -271,28 +275,31 @@ fn what_lasts_ends_when_the_certificate_by_which_it_was_asked_is_worth_nothing()
     test(async {
         let world = World::real().await;
         let server = Server::start(&world).await;
-        let off = world.ask(Method::PATCH, "/v1/config?rights=off", &[], "");
+        let off = world.request(Method::PATCH, "/v1/config?rights=off", &[], "");
         assert_eq!(off.await.status, 200);
-        let company = Authorities::of(&Secrets::new([8; 32])).expect("the key is good");
-        let owner = LocalCertificate::root(&company).expect("the key is good");
-        let believed = server.given.believe(company.pem().as_bytes(), b"");
+        let company = Authorities::from_secrets(&Secrets::new([8; 32])).expect("the key is good");
+        let owner = LocalCertificate::for_root(&company).expect("the key is good");
+        let believed = server.given.trust_client_cas(company.pem().as_bytes(), b"");
         believed.expect("it is an authority");
         let ours = server.authority.parse().expect("it names an authority");
         let owner = Dialer::with(Connector::new(ours, Some(&owner)), OnLoopback::Tls);
         let distrust = || {
-            server.given.believe(b"", b"").expect("it is nothing");
+            server
+                .given
+                .trust_client_cas(b"", b"")
+                .expect("it is nothing");
         };
-        lasts_until(distrust, "certified", (&owner, &server, &world)).await;
+        assert_ends_with_cert(distrust, "certified", (&owner, &server, &world)).await;
         let rotate = || {
             let next = Secrets::new([9; 32]);
             server.authorities.replace(&next).expect("the key is good");
         };
-        lasts_until(rotate, "root", (&server.root, &server, &world)).await;
+        assert_ends_with_cert(rotate, "root", (&server.root, &server, &world)).await;
     });
 }
 
 /// Begins an event stream, a lock and a wait, which must end when the client's certificate does.
-async fn lasts_until(
+async fn assert_ends_with_cert(
     end: impl FnOnce(),
     lock: &str,
     (owner, server, world): (&Dialer, &Server, &World),
@@ -307,10 +314,10 @@ async fn lasts_until(
     let mut waits = begin(by, &waits, |_| true).await;
     world.wait_for_queue(&path, 1).await;
     end();
-    let refused = hear(&mut waits, |text| text.contains("no configured CA")).await;
+    let refused = read_until(&mut waits, |text| text.contains("no configured CA")).await;
     assert!(refused.starts_with("HTTP/1.1 401 "), "{refused}");
     // The last chunk of each answer.
     for lasting in [&mut events, &mut held] {
-        hear(lasting, |text| text.ends_with("0\r\n\r\n")).await;
+        read_until(lasting, |text| text.ends_with("0\r\n\r\n")).await;
     }
 }

@@ -12,7 +12,7 @@ fn a_request_keeps_the_name_of_its_trace_and_gets_one_if_it_has_none() {
     test(async {
         let world = World::real().await;
         let given = format!("traceparent: 00-{TRACE}-00f067aa0ba902b7-01");
-        let got = world.ask(Method::POST, LOCK, &[&given], "").await;
+        let got = world.request(Method::POST, LOCK, &[&given], "").await;
         assert_eq!(got.header("request-id"), TRACE);
         let drawn = world.get(LOCK).await;
         let drawn = drawn.header("request-id");
@@ -21,7 +21,7 @@ fn a_request_keeps_the_name_of_its_trace_and_gets_one_if_it_has_none() {
         let later = format!("traceparent: 01-{TRACE}-00f067aa0ba902b7-01-what comes later");
         assert_eq!(
             world
-                .ask(Method::GET, LOCK, &[&later], "")
+                .request(Method::GET, LOCK, &[&later], "")
                 .await
                 .header("request-id"),
             TRACE
@@ -37,7 +37,7 @@ fn a_request_keeps_the_name_of_its_trace_and_gets_one_if_it_has_none() {
             "traceparent: 00-00000000000000000000000000000000-00f067aa0ba902b7-01".to_owned(),
             "traceparent: ".to_owned(),
         ] {
-            let got = world.ask(Method::GET, LOCK, &[&odd], "").await;
+            let got = world.request(Method::GET, LOCK, &[&odd], "").await;
             assert_eq!(got.status, 200, "{odd}");
             let name = got.header("request-id");
             assert!(
@@ -45,7 +45,9 @@ fn a_request_keeps_the_name_of_its_trace_and_gets_one_if_it_has_none() {
                 "{odd}: {name}"
             );
         }
-        let twice = world.ask(Method::GET, LOCK, &[&given, &given], "").await;
+        let twice = world
+            .request(Method::GET, LOCK, &[&given, &given], "")
+            .await;
         assert_ne!(twice.header("request-id"), TRACE);
     });
 }
@@ -57,12 +59,12 @@ fn a_failed_request_is_answered_with_its_id_in_the_log() {
         let world =
             World::scripted(vec![failed(Failure::NoQuorum), failed(Failure::BadProof)]).await;
         let got = world.post(LOCK).await;
-        got.is_problem(503, "no-quorum", None);
+        got.assert_problem(503, "no-quorum", None);
         assert_eq!(got.str("request"), got.header("request-id"));
         // The server works correctly, so its log does not mention the request.
         let token = format!("Lock-Token: 1.{}", "00".repeat(32));
-        let refused = world.ask(Method::DELETE, LOCK, &[&token], "").await;
-        refused.is_problem(403, "bad-proof", None);
+        let refused = world.request(Method::DELETE, LOCK, &[&token], "").await;
+        refused.assert_problem(403, "bad-proof", None);
         assert!(refused.json()["request"].is_null());
     });
 }

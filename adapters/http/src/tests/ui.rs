@@ -35,7 +35,7 @@ fn every_file_of_the_dashboard_is_served() {
             assert_eq!(got.header("content-type"), kind, "{file}");
         }
         let unknown = world.get("/ui/../Cargo.toml").await;
-        unknown.is_problem(404, "not-found", None);
+        unknown.assert_problem(404, "not-found", None);
     });
 }
 
@@ -53,10 +53,12 @@ fn a_browser_runs_nothing_but_the_dashboard_and_asks_for_it_once() {
             assert!(policy.contains(part), "{policy}");
         }
         let known = format!("If-None-Match: {}", page.header("etag"));
-        let again = world.ask(Method::GET, "/ui", &[&known], "").await;
+        let again = world.request(Method::GET, "/ui", &[&known], "").await;
         assert_eq!(again.status, 304);
         assert_eq!(again.text, "");
-        let other = world.ask(Method::GET, "/ui/app.js", &[&known], "").await;
+        let other = world
+            .request(Method::GET, "/ui/app.js", &[&known], "")
+            .await;
         assert_eq!(other.status, 200);
     });
 }

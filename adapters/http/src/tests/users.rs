@@ -29,11 +29,11 @@ fn a_job_locks_what_it_may_and_nothing_else() {
         let world = World::real().await;
         let job = add(&world, "ci", "lock deploy/*").await;
         let headers = [&*job];
-        let ask = |method, address: &'static str| world.ask(method, address, &headers, "");
+        let ask = |method, address: &'static str| world.request(method, address, &headers, "");
         let held = ask(Method::POST, "/v1/locks/deploy/prod").await;
         assert_eq!(held.json()["holder"], "ci", "{}", held.text);
         let refused = ask(Method::POST, "/v1/locks/billing/7").await;
-        refused.is_problem(403, "forbidden", None);
+        refused.assert_problem(403, "forbidden", None);
         let detail = "user ci may not lock billing/7 in zone default; an admin can allow it: \
                       tenure user allow 'ci' 'lock billing/7'";
         assert_eq!(refused.str("detail"), detail);
@@ -52,10 +52,10 @@ fn a_job_locks_what_it_may_and_nothing_else() {
         let rule = "/v1/users/ci:disallow?right=lock%20billing/7";
         assert_eq!(world.post(rule).await.status, 200);
         assert!(is_forbidden(&ask(Method::GET, "/v1/locks/billing/7").await));
-        let removed = world.ask(Method::DELETE, "/v1/users/ci", &[], "").await;
+        let removed = world.request(Method::DELETE, "/v1/users/ci", &[], "").await;
         assert_eq!(removed.status, 200, "{}", removed.text);
         let unknown = ask(Method::GET, "/v1/locks/deploy/prod").await;
-        unknown.is_problem(401, "unauthenticated", None);
+        unknown.assert_problem(401, "unauthenticated", None);
         assert_eq!(unknown.header("www-authenticate"), "Bearer");
         assert_eq!(world.get("/v1/locks/deploy/prod").await.status, 200);
     });
@@ -70,7 +70,9 @@ fn a_service_takes_locks_for_its_users_and_each_has_a_quota() {
         let take = async |user: &str, lock: &str| {
             let user = format!("On-Behalf-Of: {user}");
             let address = format!("/v1/locks/{lock}");
-            world.ask(Method::POST, &address, &[&dfs, &user], "").await
+            world
+                .request(Method::POST, &address, &[&dfs, &user], "")
+                .await
         };
         let limit = async |user: &str, limit: &str| {
             let address = format!("/v1/users/{user}:allow?right=lock%20*&{limit}");
@@ -78,24 +80,24 @@ fn a_service_takes_locks_for_its_users_and_each_has_a_quota() {
         };
         assert_eq!(limit("dfs", "max_locks=1").await.status, 200);
         let limited = take("alice", "a").await;
-        limited.is_problem(403, "forbidden", None);
+        limited.assert_problem(403, "forbidden", None);
         assert_eq!(limit("dfs+*", "max_locks=1").await.status, 200);
         assert_eq!(take("alice", "a").await.str("holder"), "dfs+alice");
         let full = take("alice", "b").await;
-        full.is_problem(429, "quota", None);
+        full.assert_problem(429, "quota", None);
         assert_eq!(full.header("retry-after"), "1");
         assert_eq!(take("bob", "b").await.status, 200);
-        take("b*b", "c").await.is_problem(400, "invalid", None);
+        take("b*b", "c").await.assert_problem(400, "invalid", None);
         let user = ["On-Behalf-Of: alice"];
-        let local = world.ask(Method::POST, "/v1/locks/c", &user, "").await;
-        local.is_problem(400, "invalid", None);
+        let local = world.request(Method::POST, "/v1/locks/c", &user, "").await;
+        local.assert_problem(400, "invalid", None);
         let users = world.get("/v1/users").await.json();
         assert_eq!(users["users"][0]["rights"][0]["max_locks"], 1, "{users}");
 
         // A limit stays until it is changed.
         assert_eq!(limit("dfs%2B%2A", "rate=1").await.status, 200);
         let bob = [&*dfs, "On-Behalf-Of: bob"];
-        let me = world.ask(Method::GET, "/v1/me", &bob, "").await.json();
+        let me = world.request(Method::GET, "/v1/me", &bob, "").await.json();
         let right = &me["rights"][0];
         assert_eq!(me["user"], "dfs+bob");
         assert_eq!(
@@ -111,12 +113,12 @@ fn a_service_takes_locks_for_its_users_and_each_has_a_quota() {
                 last = take("eve", lock).await;
             }
         }
-        last.is_problem(429, "too-fast", None);
+        last.assert_problem(429, "too-fast", None);
         limit("dfs", "rate=0")
             .await
-            .is_problem(400, "bad-value", Some("rate"));
+            .assert_problem(400, "bad-value", Some("rate"));
         let admin = world.post("/v1/users/dfs:allow?right=admin&rate=1").await;
-        admin.is_problem(400, "bad-value", Some("right"));
+        admin.assert_problem(400, "bad-value", Some("right"));
     });
 }
 
@@ -139,22 +141,22 @@ fn an_api_key_is_told_once_and_kept_as_a_hash() {
         let world = World::real().await;
         let first = add(&world, "ci", "lock a").await;
         let again = world.post("/v1/users?user=ci").await;
-        again.is_problem(400, "bad-value", Some("user"));
+        again.assert_problem(400, "bad-value", Some("user"));
         let second = world.post("/v1/users/ci:key?ttl=90d&only=true").await;
         let key = second.str("api_key");
         let parts: Vec<usize> = key.split('_').map(str::len).collect();
         assert_eq!(parts, [3, 32, 32], "{key}");
-        let old = world.ask(Method::GET, "/v1/me", &[&first], "").await;
-        old.is_problem(401, "unauthenticated", None);
+        let old = world.request(Method::GET, "/v1/me", &[&first], "").await;
+        old.assert_problem(401, "unauthenticated", None);
         let basic = format!(
             "Authorization: Basic {}",
             STANDARD.encode(format!("x:{key}"))
         );
-        let me = world.ask(Method::GET, "/v1/me", &[&basic], "").await;
+        let me = world.request(Method::GET, "/v1/me", &[&basic], "").await;
         assert_eq!(me.str("user"), "ci");
         // Credentials for a proxy are ignored.
         let other = "Authorization: Bearer eyJhbGciOiJIUzI1NiJ9";
-        let local = world.ask(Method::GET, "/v1/me", &[other], "").await;
+        let local = world.request(Method::GET, "/v1/me", &[other], "").await;
         assert_eq!(local.json()["user"], serde_json::Value::Null);
         for address in ["/v1/users", "/v1/config", "/v1/config/history"] {
             let text = world.get(address).await.text;
@@ -175,7 +177,7 @@ fn an_api_key_is_told_once_and_kept_as_a_hash() {
         world.post("/v1/users/ci:key").await;
         assert_eq!(soon().await, [false, false]);
         let unknown = world.post("/v1/users/bob:key").await;
-        unknown.is_problem(404, "not-found", None);
+        unknown.assert_problem(404, "not-found", None);
     });
 }
 
@@ -192,12 +194,12 @@ fn what_is_no_right_is_refused_with_what_would_be_one() {
             ("ttl=9mo", "ttl"),
         ] {
             let got = world.post(&format!("/v1/users?user=ci&{right}")).await;
-            got.is_problem(400, "bad-value", Some(field));
+            got.assert_problem(400, "bad-value", Some(field));
         }
         let got = world.post("/v1/users?user=ci&right=read%20a&zone=no").await;
-        got.is_problem(404, "unknown-zone", Some("zone"));
+        got.assert_problem(404, "unknown-zone", Some("zone"));
         let got = world.post("/v1/users?user=root").await;
-        got.is_problem(400, "invalid", None);
+        got.assert_problem(400, "invalid", None);
     });
 }
 
@@ -208,7 +210,7 @@ fn a_user_does_not_hear_which_zones_there_are() {
     test(async {
         let world = World::real().await;
         let made = world
-            .ask(Method::PUT, "/v1/zones/secret?locks=5", &[], "")
+            .request(Method::PUT, "/v1/zones/secret?locks=5", &[], "")
             .await;
         assert_eq!(made.status, 200);
         let job = add(&world, "ci", "lock deploy/*").await;
@@ -222,7 +224,7 @@ fn a_user_does_not_hear_which_zones_there_are() {
         ] {
             let said = async |zone: &str| {
                 let address = format!("/v1/zones/{zone}/{rest}");
-                let got = world.ask(method.clone(), &address, &[&job], "").await;
+                let got = world.request(method.clone(), &address, &[&job], "").await;
                 assert!(is_forbidden(&got), "{address}: {}", got.text);
                 got.text.replace(zone, "ZONE")
             };
@@ -233,14 +235,17 @@ fn a_user_does_not_hear_which_zones_there_are() {
         let mark = hash64(format!("{}\0/v1/tickets", u32::MAX).as_bytes()) >> 32;
         let paged = async |zone: &str| {
             let address = format!("/v1/zones/{zone}/tickets?cursor={mark:08x}-1");
-            world.ask(Method::GET, &address, &[&job], "").await.status
+            world
+                .request(Method::GET, &address, &[&job], "")
+                .await
+                .status
         };
         assert_eq!(paged("secret").await, paged("absent").await);
         let admin = add(&world, "ann", "admin").await;
         let got = world
-            .ask(Method::GET, "/v1/zones/absent/locks", &[&admin], "")
+            .request(Method::GET, "/v1/zones/absent/locks", &[&admin], "")
             .await;
-        got.is_problem(404, "unknown-zone", None);
+        got.assert_problem(404, "unknown-zone", None);
     });
 }
 
@@ -305,7 +310,7 @@ fn every_operation_is_allowed_exactly_to_users_with_the_right() {
             let address = operation.address(&given);
             let mut body = String::new();
             if operation.has_body() {
-                body = serde_json::Value::Object(operation.example()).to_string();
+                body = serde_json::Value::Object(operation.example_body()).to_string();
             }
             for (user, is_allowed) in users.iter().zip(allowed(operation.id)) {
                 let mut headers: Vec<&str> = headers.iter().map(String::as_str).collect();
@@ -316,7 +321,9 @@ fn every_operation_is_allowed_exactly_to_users_with_the_right() {
                     true => address.trim_end_matches("?explain=true"),
                     false => &address,
                 };
-                let got = world.ask(method.clone(), address, &headers, &body).await;
+                let got = world
+                    .request(method.clone(), address, &headers, &body)
+                    .await;
                 let id = operation.id;
                 assert_eq!(is_forbidden(&got), !is_allowed, "{id} {user}: {}", got.text);
                 assert_ne!(got.status, 401, "{id}");

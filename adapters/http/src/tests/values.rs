@@ -17,7 +17,7 @@ fn what_programs_write_by_default_is_understood() {
         ];
         for (number, body) in bodies.into_iter().enumerate() {
             let address = format!("/v1/locks/{number}");
-            let got = world.ask(M::POST, &address, &[JSON], body).await;
+            let got = world.request(M::POST, &address, &[JSON], body).await;
             assert_eq!(got.status, 200, "{body}: {}", got.text);
             assert_eq!(got.json()["ttl_ms"], 30_000, "{}", got.text);
             assert!(got.json()["warnings"].is_null(), "{}", got.text);
@@ -26,12 +26,12 @@ fn what_programs_write_by_default_is_understood() {
         let got = world.get("/v1/locks/0?stale=True").await;
         assert_eq!(got.status, 200, "{}", got.text);
         let all = r#"{"all": [{"lock": "x", "mode": null}], "ttl": "30s"}"#;
-        let got = world.ask(M::POST, "/v1/locks", &[JSON], all).await;
+        let got = world.request(M::POST, "/v1/locks", &[JSON], all).await;
         assert_eq!(got.status, 200, "{}", got.text);
         let got = world
-            .ask(M::POST, "/v1/locks/a", &[JSON], r#"{"tlt": null}"#)
+            .request(M::POST, "/v1/locks/a", &[JSON], r#"{"tlt": null}"#)
             .await;
-        got.is_problem(400, "unknown-field", Some("tlt"));
+        got.assert_problem(400, "unknown-field", Some("tlt"));
     });
 }
 
@@ -66,7 +66,7 @@ fn a_grant_warns_of_parameters_that_may_be_mistakes() {
             ("600&follows=3", true),
         ] {
             let address = format!("/v1/locks/c?ttl={ttl}");
-            let got = world.ask(M::PATCH, &address, &[&proof], "").await;
+            let got = world.request(M::PATCH, &address, &[&proof], "").await;
             assert_eq!(got.status, 200, "{}", got.text);
             assert_eq!(
                 got.json()["warnings"].is_array(),
@@ -108,11 +108,11 @@ fn an_undialable_address_does_not_get_into_the_configuration() {
             "a:0",
         ] {
             let address = format!("/v1/members/1?http={wrong}");
-            let got = world.ask(M::PATCH, &address, &[], "").await;
-            got.is_problem(400, "bad-value", Some("http"));
+            let got = world.request(M::PATCH, &address, &[], "").await;
+            got.assert_problem(400, "bad-value", Some("http"));
         }
         let got = world
-            .ask(M::PATCH, "/v1/members/1?http=one.example:7600", &[], "")
+            .request(M::PATCH, "/v1/members/1?http=one.example:7600", &[], "")
             .await;
         assert_eq!(got.status, 200, "{}", got.text);
         let new = "/v1/members?peer=127.0.0.1:7622&role=observer";
@@ -127,7 +127,7 @@ fn an_undialable_address_does_not_get_into_the_configuration() {
             (Some(2), &Value::Bool(true))
         );
         let other = world.post("/v1/members?peer=127.0.0.1:7622").await;
-        other.is_problem(400, "bad-value", Some("peer"));
+        other.assert_problem(400, "bad-value", Some("peer"));
         assert!(
             other.text.contains("member 2 already has this address"),
             "{}",
@@ -142,11 +142,11 @@ fn a_zone_is_bounded_as_its_document_says() {
         let world = World::real().await;
         let zone = "/v1/zones/batch";
         let got = world
-            .ask(M::PUT, zone, &[JSON], r#"{"locks": 10.0, "tickets": 5}"#)
+            .request(M::PUT, zone, &[JSON], r#"{"locks": 10.0, "tickets": 5}"#)
             .await;
         assert_eq!(got.status, 200, "{}", got.text);
         let got = world
-            .ask(M::PUT, zone, &[JSON], r#"{"tickets": null}"#)
+            .request(M::PUT, zone, &[JSON], r#"{"tickets": null}"#)
             .await;
         assert_eq!(got.status, 200, "{}", got.text);
         let config = world.get("/v1/config").await.json();
@@ -183,8 +183,8 @@ fn empty_pairs_are_not_called_the_name_of_a_lock() {
             (M::PUT, "/v1/limits/a", "group", "[]"),
         ] {
             let body = format!(r#"{{"{field}": {empty}}}"#);
-            let got = world.ask(method, address, &[JSON], &body).await;
-            got.is_problem(400, "bad-value", Some(field));
+            let got = world.request(method, address, &[JSON], &body).await;
+            got.assert_problem(400, "bad-value", Some(field));
             assert_eq!(got.str("detail"), "it is empty: give at least one pair");
         }
     });
@@ -195,7 +195,7 @@ fn an_error_escapes_the_line_ends_that_it_repeats() {
     test(async {
         let world = World::real().await;
         for address in ["/v1/users/a%0Ab", "/v1/zones/a%0Ab/limits/c"] {
-            let got = world.ask(M::DELETE, address, &[], "").await;
+            let got = world.request(M::DELETE, address, &[], "").await;
             assert!(got.str("detail").ends_with(r" a\nb"), "{}", got.text);
         }
     });

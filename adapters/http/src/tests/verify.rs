@@ -20,7 +20,7 @@ fn a_store_learns_whether_a_grant_holds() {
             (format!("?fence={fence}"), vec![by_token.as_str()]),
         ] {
             let got = world
-                .ask(M::POST, &format!("{VERIFY}{query}"), &headers, "")
+                .request(M::POST, &format!("{VERIFY}{query}"), &headers, "")
                 .await;
             assert_eq!(got.status, 200, "{}", got.text);
             let body = got.json();
@@ -41,9 +41,12 @@ fn a_store_learns_whether_a_grant_holds() {
             (200, expected.as_str())
         );
         world
-            .ask(M::DELETE, "/v1/locks/files/7", &[&by_token], "")
+            .request(M::DELETE, "/v1/locks/files/7", &[&by_token], "")
             .await;
-        let got = world.ask(M::POST, VERIFY, &[&by_token], "").await.json();
+        let got = world
+            .request(M::POST, VERIFY, &[&by_token], "")
+            .await
+            .json();
         assert_eq!(
             (&got["held"], &got["highest_fence"]),
             (&false.into(), &serde_json::Value::Null)
@@ -61,29 +64,33 @@ fn a_store_is_told_what_is_wrong_with_its_query() {
         let wrong = format!("Lock-Token: {fence}.{}", "0".repeat(64));
         let ask = async |query: &str, headers: &[&str]| {
             world
-                .ask(M::POST, &format!("{VERIFY}{query}"), headers, "")
+                .request(M::POST, &format!("{VERIFY}{query}"), headers, "")
                 .await
         };
-        ask("", &[&wrong]).await.is_problem(403, "bad-proof", None);
+        ask("", &[&wrong])
+            .await
+            .assert_problem(403, "bad-proof", None);
         ask("?fence=1", &[&right])
             .await
-            .is_problem(412, "fence-mismatch", Some("fence"));
-        ask("", &[&right, "If-Match: \"1\""]).await.is_problem(
+            .assert_problem(412, "fence-mismatch", Some("fence"));
+        ask("", &[&right, "If-Match: \"1\""]).await.assert_problem(
             412,
             "fence-mismatch",
             Some("If-Match"),
         );
         let other = ask(&format!("?fence={fence}"), &["If-Match: \"1\""]).await;
-        other.is_problem(412, "fence-mismatch", Some("If-Match"));
+        other.assert_problem(412, "fence-mismatch", Some("If-Match"));
         let same = format!("If-Match: \"{fence}\"");
         assert_eq!(ask("", &[&same]).await.json()["held"], true);
-        ask("", &[]).await.is_problem(400, "missing", Some("fence"));
+        ask("", &[])
+            .await
+            .assert_problem(400, "missing", Some("fence"));
         ask("?fence=x", &[])
             .await
-            .is_problem(400, "bad-value", Some("fence"));
+            .assert_problem(400, "bad-value", Some("fence"));
         ask("?fence=1&ttl=5s", &[])
             .await
-            .is_problem(400, "unknown-field", Some("ttl"));
+            .assert_problem(400, "unknown-field", Some("ttl"));
     });
 }
 
@@ -115,7 +122,7 @@ fn a_receipt_is_for_the_holder_and_short_lived() {
             let lock = grant.str("lock");
             let address = format!("/v1/locks/{lock}:verify?receipt=true");
             let token = format!("Lock-Token: {}", grant.str("token"));
-            let got = world.ask(M::POST, &address, &[&token], "").await;
+            let got = world.request(M::POST, &address, &[&token], "").await;
             let claims = claims_of(&got.str("receipt"));
             let number = |name: &str| claims[name].as_u64().expect("a number");
             let life = number("exp") - number("iat");
@@ -132,12 +139,12 @@ fn a_receipt_is_for_the_holder_and_short_lived() {
 
             let fence = format!("{address}&fence={}", grant.json()["fence"]);
             let stranger = world.post(&fence).await;
-            stranger.is_problem(400, "missing", Some("token"));
+            stranger.assert_problem(400, "missing", Some("token"));
             if x.is_none() {
                 world
-                    .ask(M::DELETE, &format!("/v1/locks/{lock}"), &[&token], "")
+                    .request(M::DELETE, &format!("/v1/locks/{lock}"), &[&token], "")
                     .await;
-                let over = world.ask(M::POST, &address, &[&token], "").await.json();
+                let over = world.request(M::POST, &address, &[&token], "").await.json();
                 assert_eq!((&over["held"], over.get("receipt")), (&false.into(), None));
             }
         }

@@ -1,6 +1,6 @@
 //! Work queues: their routes, and the claims of workers.
 
-use super::sockets::{say, serve_at_free_port};
+use super::sockets::{send_text, serve_at_free_port};
 use super::test_server::{TestResponse, World, test};
 use crate::transport::body::Body;
 use http::{Method as M, Request};
@@ -40,7 +40,7 @@ fn data(taken: &TestResponse) -> Value {
 fn a_worker_gets_one_item_of_a_channel_at_a_time() {
     test(async {
         let world = World::real().await;
-        world.take("").await.is_problem(404, "no-item", None);
+        world.take("").await.assert_problem(404, "no-item", None);
         let first = world
             .push(r#"channel=name="cart"&data=1"#)
             .await
@@ -58,17 +58,23 @@ fn a_worker_gets_one_item_of_a_channel_at_a_time() {
         world
             .take("wait=20ms")
             .await
-            .is_problem(404, "no-item", None);
+            .assert_problem(404, "no-item", None);
         assert_eq!(world.items("state=taken", "holder").await, json!(["w1"]));
 
-        assert_eq!(world.by_grant(M::PATCH, &taken, "").await.status, 200);
-        let done = world.by_grant(M::POST, &taken, ":done").await;
+        assert_eq!(
+            world.request_with_grant(M::PATCH, &taken, "").await.status,
+            200
+        );
+        let done = world.request_with_grant(M::POST, &taken, ":done").await;
         assert_eq!(done.json(), json!({"item": first, "queue": "q"}));
-        let again = world.by_grant(M::POST, &taken, ":done").await;
-        again.is_problem(409, "not-held", None);
+        let again = world.request_with_grant(M::POST, &taken, ":done").await;
+        again.assert_problem(409, "not-held", None);
         let next = world.take("").await;
         assert_ne!(next.json()["item"]["item"], *first);
-        assert_eq!(world.by_grant(M::DELETE, &next, "").await.status, 200);
+        assert_eq!(
+            world.request_with_grant(M::DELETE, &next, "").await.status,
+            200
+        );
         assert_eq!(
             world.items("", "attempts").await,
             json!([0]),
@@ -101,7 +107,13 @@ fn a_failed_item_names_its_worker_and_the_cause() {
         world.push("attempts=1").await;
         let taken = world.take("holder=ann").await;
         let report = ":fail?exit_status=3&reason=no+disk";
-        assert_eq!(world.by_grant(M::POST, &taken, report).await.status, 200);
+        assert_eq!(
+            world
+                .request_with_grant(M::POST, &taken, report)
+                .await
+                .status,
+            200
+        );
         let cause = json!({"worker": "ann", "exit_status": 3, "reason": "no disk"});
         assert_eq!(world.items("", "last_failure").await, json!([cause]));
     });
@@ -116,7 +128,7 @@ fn a_long_reason_or_an_unusual_exit_status_ends_the_attempt() {
             world.push("attempts=1").await;
             let taken = world.take("holder=ann").await;
             let report = format!(":fail?exit_status={status}&reason={reason}");
-            let got = world.by_grant(M::POST, &taken, &report).await;
+            let got = world.request_with_grant(M::POST, &taken, &report).await;
             assert_eq!(got.status, 200, "{}", got.text);
         }
         let cause = |status: i32| json!({"worker": "ann", "exit_status": status, "reason": "é".repeat(127)});
@@ -131,17 +143,17 @@ fn lists_and_events_have_a_claim_that_waits_for_a_limit() {
         let world = World::real().await;
         world.put_limit("per-repo", "group=repo&max=1").await;
         let claim = |holder| format!("/v1/locks?limits=repo=%22web%22&holder={holder}");
-        world.ask(M::POST, &claim("ann"), &[], "").await;
+        world.request(M::POST, &claim("ann"), &[], "").await;
         let waits = claim("bob&wait=1m&async=true");
         world
-            .ask(M::POST, &waits, &["idempotency-key: bob"], "")
+            .request(M::POST, &waits, &["idempotency-key: bob"], "")
             .await;
         for view in [
             "/v1/locks?reserved=true",
             "/v1/tickets",
             "/v1/events?reserved=true",
         ] {
-            let text = world.ask(M::GET, view, &[], "").await.text;
+            let text = world.request(M::GET, view, &[], "").await.text;
             assert!(text.contains("ann") && text.contains("bob"), "{text}");
         }
         let limits = world.paged("/v1/tickets?", ("tickets", "limit")).await;
@@ -160,9 +172,9 @@ fn a_restarted_worker_finds_the_address_of_its_item_in_its_session() {
         let secret = format!("lock-session: {}", session.str("secret"));
         let (by, take) = ([secret.as_str()], format!("{TAKE}?seq=1"));
         world.push("").await;
-        let taken = world.ask(M::POST, &take, &by, "").await;
+        let taken = world.request(M::POST, &take, &by, "").await;
         let address = format!("/v1/sessions/{}", session.str("session"));
-        let shown = world.ask(M::GET, &address, &by, "").await.json();
+        let shown = world.request(M::GET, &address, &by, "").await.json();
         assert_eq!(shown["grants"][0]["location"], *taken.str("location"));
     });
 }
@@ -174,8 +186,11 @@ fn a_failed_item_is_listed_retried_and_dropped() {
         let item = format!("{ITEMS}/{}", world.push("attempts=1").await.str("item"));
         let retry = format!("{item}:retry");
         let taken = world.take("").await;
-        world.post(&retry).await.is_problem(409, "item-taken", None);
-        let failed = world.by_grant(M::POST, &taken, ":fail").await;
+        world
+            .post(&retry)
+            .await
+            .assert_problem(409, "item-taken", None);
+        let failed = world.request_with_grant(M::POST, &taken, ":fail").await;
         assert_eq!(
             (failed.status.as_u16(), &failed.json()["retry_ms"]),
             (200, &Value::Null)
@@ -186,7 +201,7 @@ fn a_failed_item_is_listed_retried_and_dropped() {
         assert_eq!(world.post(&retry).await.status, 200);
         assert_eq!(world.items("", "state").await, json!(["waiting"]));
         let elsewhere = world.post(&retry.replace("/q/", "/other/")).await;
-        elsewhere.is_problem(404, "no-such-item", None);
+        elsewhere.assert_problem(404, "no-such-item", None);
         assert_eq!(world.send_body(M::DELETE, &item, "").await.status, 200);
         assert_eq!(world.get("/v1/queues").await.json(), json!({"queues": []}));
 
@@ -194,8 +209,10 @@ fn a_failed_item_is_listed_retried_and_dropped() {
             "lock-token: {}",
             world.post("/v1/locks/a").await.str("token")
         );
-        let plain = world.ask(M::POST, "/v1/locks/a:done", &[&token], "").await;
-        plain.is_problem(404, "no-such-item", None);
+        let plain = world
+            .request(M::POST, "/v1/locks/a:done", &[&token], "")
+            .await;
+        plain.assert_problem(404, "no-such-item", None);
     });
 }
 
@@ -208,7 +225,7 @@ fn items_are_retried_and_dropped_by_selector_page_by_page() {
             let pushed = world.push(&format!("channel={channel}&attempts=1")).await;
             failed.push(pushed.str("item"));
             world
-                .by_grant(M::POST, &world.take("").await, ":fail")
+                .request_with_grant(M::POST, &world.take("").await, ":fail")
                 .await;
         }
         let retry = "/v1/queues/q:retry?selector=to=ann&limit=1";
@@ -223,7 +240,7 @@ fn items_are_retried_and_dropped_by_selector_page_by_page() {
         assert_eq!(world.items("", "state").await, states);
 
         let unqualified = world.post("/v1/queues/q:drop").await;
-        unqualified.is_problem(400, "missing", Some("selector"));
+        unqualified.assert_problem(400, "missing", Some("selector"));
         assert_eq!(world.take("").await.json()["item"]["item"], failed[0]);
         let dropped = world.post("/v1/queues/q:drop?selector=to=ann").await;
         assert_eq!(dropped.json(), last);
@@ -250,7 +267,7 @@ fn the_settings_of_a_push_take_effect() {
         world
             .take("selector=n>1u8")
             .await
-            .is_problem(404, "no-item", None);
+            .assert_problem(404, "no-item", None);
         assert_eq!(data(&world.take("order=round_robin").await), "low");
         let sorted = world.items("sort=-n&selector=n%3E1u8", "channel").await;
         assert_eq!(sorted, json!(["{n=3u8}", "{n=2u8}"]));
@@ -272,7 +289,7 @@ fn an_item_is_retried_at_the_front_or_the_back_of_its_channel() {
             world.push(&format!("data=1&retry={retry}")).await;
             world.push("data=2").await;
             let failed = world
-                .by_grant(M::POST, &world.take("").await, ":fail")
+                .request_with_grant(M::POST, &world.take("").await, ":fail")
                 .await;
             assert_eq!(failed.json()["retry_ms"], 1000);
             assert_eq!(data(&world.take("wait=60s").await), next);
@@ -288,7 +305,7 @@ fn a_worker_gets_a_tainted_channel_only_if_it_tolerates_that() {
         let channel = "/v1/locks/%7B_queue=%22q%22,n=1u8%7D:write";
         let written = world.send_body(M::POST, channel, r#"taints={broken="fan"}"#);
         assert_eq!(written.await.status, 200);
-        world.take("").await.is_problem(404, "no-item", None);
+        world.take("").await.assert_problem(404, "no-item", None);
         assert_eq!(data(&world.take(r#"tolerates={broken="fan"}"#).await), "x");
     });
 }
@@ -312,14 +329,14 @@ fn the_largest_item_fits_in_every_encoding() {
             assert_eq!(world.push(&body).await.status, 200);
             let taken = world.take("").await;
             assert!(taken.json()["item"][member] == *expected, "{member}");
-            world.by_grant(M::POST, &taken, ":done").await;
+            world.request_with_grant(M::POST, &taken, ":done").await;
         }
         for (field, one) in [("data", "x"), ("data_hex", "ff")] {
             let got = world.push(&format!("{field}={}{one}", all(one))).await;
-            got.is_problem(400, "bad-value", Some(field));
+            got.assert_problem(400, "bad-value", Some(field));
         }
         let huge = world.push(&"x".repeat((128 << 10) + 1)).await;
-        huge.is_problem(413, "too-long", Some("body"));
+        huge.assert_problem(413, "too-long", Some("body"));
     });
 }
 
@@ -344,10 +361,10 @@ fn a_slip_about_queues_is_named() {
             ("/v1/queues/q/items/x:retry", "", "item"),
         ] {
             let got = world.send_body(M::POST, address, body).await;
-            got.is_problem(400, "bad-value", Some(field));
+            got.assert_problem(400, "bad-value", Some(field));
         }
         let channel = world.post("/v1/locks/%7B_queue=%22q%22%7D").await;
-        channel.is_problem(400, "invalid", None);
+        channel.assert_problem(400, "invalid", None);
     });
 }
 
@@ -358,7 +375,7 @@ fn retries_with_a_key_push_take_and_end_an_item_once() {
         let keyed = async |address: &str, key: &str, token: &[&str]| {
             let key = format!("idempotency-key: {key}");
             let headers = [&[&*key], token].concat();
-            world.ask(M::POST, address, &headers, "").await
+            world.request(M::POST, address, &headers, "").await
         };
         let take = format!("{TAKE}?wait=1m&async=true");
         assert_eq!(keyed(&take, "take", &[]).await.status, 202);
@@ -387,21 +404,21 @@ fn a_session_works_on_items_and_gives_them_back_when_it_closes() {
         let secret = format!("lock-session: {}", session.str("secret"));
         let take = async |seq: u8| {
             let address = format!("{TAKE}?seq={seq}");
-            world.ask(M::POST, &address, &[&secret], "").await
+            world.request(M::POST, &address, &[&secret], "").await
         };
         let taken = take(1).await;
         let done = taken.str("location") + ":done?seq=2";
         let token = format!("lock-token: {}", taken.str("token"));
         assert_eq!(
             world
-                .ask(M::POST, &done, &[&secret, &token], "")
+                .request(M::POST, &done, &[&secret, &token], "")
                 .await
                 .status,
             200
         );
         assert_eq!(data(&take(3).await), "2");
         let close = format!("/v1/sessions/{}", session.str("session"));
-        world.ask(M::DELETE, &close, &[&secret], "").await;
+        world.request(M::DELETE, &close, &[&secret], "").await;
         assert_eq!(data(&world.take("").await), "2");
     });
 }
@@ -413,7 +430,7 @@ fn a_worker_that_hangs_up_leaves_the_item_to_the_next() {
         let address = serve_at_free_port(&world).await;
         let mut stream = Stream::connect(address).await.expect("it listens");
         let waits = format!("POST {TAKE}?wait=60s HTTP/1.1\r\nHost: x\r\n\r\n");
-        say(&mut stream, &waits).await;
+        send_text(&mut stream, &waits).await;
         world.wait_for_queue(WORKERS, 1).await;
         let there = Arc::clone(&world);
         let next = spawn(async move { there.take("wait=60s").await });
@@ -435,7 +452,7 @@ fn a_rule_with_pairs_gives_a_user_one_queue() {
             .await
             .str("api_key");
         let key = format!("authorization: Bearer {key}");
-        let ask = async |method, address: &str| world.ask(method, address, &[&key], "").await;
+        let ask = async |method, address: &str| world.request(method, address, &[&key], "").await;
         let me = ask(M::GET, "/v1/me").await.json();
         assert_eq!(me["rights"][0]["locks"], r#"{_queue="q", *}"#);
         assert_eq!(world.post("/v1/queues/other/items").await.status, 200);
@@ -449,7 +466,7 @@ fn a_rule_with_pairs_gives_a_user_one_queue() {
         for address in ["/v1/queues/other/items", "/v1/queues/other:take"] {
             ask(M::POST, address)
                 .await
-                .is_problem(403, "forbidden", None);
+                .assert_problem(403, "forbidden", None);
         }
         let seen = ask(M::GET, "/v1/queues").await.json();
         assert_eq!(seen["queues"].as_array().map(Vec::len), Some(1), "{seen}");

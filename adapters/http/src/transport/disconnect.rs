@@ -40,13 +40,13 @@ impl SharedSocket {
     }
 
     /// Returns when the client has disconnected while one of its requests was `waiting`.
-    pub(crate) async fn hung_up(&self, waiting: &mut watch::Receiver<usize>) {
+    pub(crate) async fn wait_for_disconnect(&self, waiting: &mut watch::Receiver<usize>) {
         loop {
             if waiting.wait_for(|count| *count > 0).await.is_err() {
                 return pending().await; // the connection is about to end
             }
             select! { biased;
-                () = poll_fn(|context| lock(&self.0).poll_end(context)) => return,
+                () = poll_fn(|context| lock(&self.0).poll_eof(context)) => return,
                 _ = waiting.wait_for(|count| *count == 0) => {}
             }
         }
@@ -55,7 +55,7 @@ impl SharedSocket {
 
 impl ReadAheadStream {
     /// Reads ahead until the end of the connection.
-    fn poll_end(&mut self, context: &mut Context<'_>) -> Poll<()> {
+    fn poll_eof(&mut self, context: &mut Context<'_>) -> Poll<()> {
         while self.ahead.len() < AHEAD_BYTES_MAX {
             let mut room = [0; 1024];
             let mut read = ReadBuf::new(&mut room);
@@ -135,7 +135,7 @@ impl RequestCounter {
     }
 
     /// Counts one more until the result is dropped.
-    pub(crate) fn one_more(&self) -> CountGuard {
+    pub(crate) fn increment(&self) -> CountGuard {
         self.0.send_modify(|count| *count += 1);
         CountGuard(self.clone())
     }

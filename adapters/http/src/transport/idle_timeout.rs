@@ -26,7 +26,7 @@ pub(crate) struct OpenRequest {
 }
 
 impl OpenRequests {
-    pub(crate) fn one_more(&self) -> OpenRequest {
+    pub(crate) fn begin_request(&self) -> OpenRequest {
         lock(&self.0).open += 1;
         let (activity, is_open) = (Arc::clone(&self.0), true);
         OpenRequest { activity, is_open }
@@ -38,7 +38,7 @@ impl OpenRequests {
     }
 
     /// Returns when no request has been open for `timeout`, counted from this call at the earliest.
-    pub(crate) async fn none_for(&self, timeout: Duration) {
+    pub(crate) async fn wait_until_idle(&self, timeout: Duration) {
         let mut since = clock::now();
         loop {
             clock::sleep_until(since.plus(timeout)).await;
@@ -55,13 +55,13 @@ impl OpenRequests {
 impl OpenRequest {
     pub(crate) fn end(&mut self) {
         if std::mem::take(&mut self.is_open) {
-            self.note_activity();
+            self.reset_idle_timer();
             lock(&self.activity).open -= 1;
         }
     }
 
     /// Starts the timeout of the connection anew.
-    pub(crate) fn note_activity(&self) {
+    pub(crate) fn reset_idle_timer(&self) {
         lock(&self.activity).last_at = Some(clock::now());
     }
 }
@@ -83,15 +83,15 @@ mod tests {
         let timeout = Duration::from_millis(50);
         let checked = block_on(async {
             let requests = OpenRequests::default();
-            let mut open = requests.one_more();
+            let mut open = requests.begin_request();
             open.end();
             let send_part = async {
                 clock::sleep(timeout / 2).await;
                 let sent = clock::now();
-                open.note_activity();
+                open.reset_idle_timer();
                 sent
             };
-            let mut idle = Box::pin(requests.none_for(timeout));
+            let mut idle = Box::pin(requests.wait_until_idle(timeout));
             let sent = select! { biased;
                 sent = send_part => sent,
                 () = &mut idle => panic!("the timeout is longer"),
@@ -107,8 +107,8 @@ mod tests {
         let timeout = Duration::from_millis(100);
         let checked = block_on(async {
             let requests = OpenRequests::default();
-            let open = requests.one_more();
-            let mut idle = Box::pin(requests.none_for(timeout));
+            let open = requests.begin_request();
+            let mut idle = Box::pin(requests.wait_until_idle(timeout));
             assert!(clock::timeout(timeout * 3 / 2, &mut idle).await.is_none());
             let end = clock::now();
             drop(open);

@@ -11,7 +11,7 @@ use tenure_rt::sync::{OwnedSemaphorePermit, Semaphore};
 /// The most lists of one connection that are searched or sent.
 pub(crate) const LISTS_MAX: usize = 4;
 /// How long a further list waits. The client may read no page before it has the heads of all.
-const LIST_PATIENCE: Duration = Duration::from_secs(5);
+const PERMIT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The places for the lists of one connection.
 pub(crate) struct PageLimit(Arc<Semaphore>);
@@ -28,7 +28,7 @@ impl PageLimit {
         Self(Arc::new(Semaphore::new(LISTS_MAX)))
     }
 
-    pub(crate) fn for_request(&self) -> PagePermit {
+    pub(crate) fn new_permit(&self) -> PagePermit {
         PagePermit {
             limit: Arc::clone(&self.0),
             permit: Arc::default(),
@@ -41,7 +41,7 @@ impl PagePermit {
     pub(crate) async fn acquire(&self) -> bool {
         if self.permit.get().is_none() {
             let permit = Arc::clone(&self.limit).acquire_owned();
-            let Some(Ok(permit)) = clock::timeout(LIST_PATIENCE, permit).await else {
+            let Some(Ok(permit)) = clock::timeout(PERMIT_TIMEOUT, permit).await else {
                 return false;
             };
             self.permit.get_or_init(|| permit);
@@ -50,7 +50,7 @@ impl PagePermit {
     }
 
     /// Keeps the place until this body is sent.
-    pub(crate) fn keep_for(self, body: Body) -> Body {
+    pub(crate) fn hold_until_sent(self, body: Body) -> Body {
         if self.permit.get().is_none() {
             return body;
         }

@@ -16,7 +16,7 @@ pub(crate) struct Source {
 
 impl Source {
     /// A connection of this client.
-    pub(crate) fn of(identity: PeerIdentity, address: Option<IpAddr>) -> Self {
+    pub(crate) fn new(identity: PeerIdentity, address: Option<IpAddr>) -> Self {
         Self {
             identity: Some(identity),
             address,
@@ -25,12 +25,12 @@ impl Source {
     }
 
     /// The same for a connection that counts the requests that wait for a lock.
-    pub(crate) fn counting(self, waiting: Option<RequestCounter>) -> Self {
+    pub(crate) fn with_wait_counter(self, waiting: Option<RequestCounter>) -> Self {
         Self { waiting, ..self }
     }
 
     /// The same for a connection that limits its lists.
-    pub(crate) fn limited_by(self, page_permit: Option<PagePermit>) -> Self {
+    pub(crate) fn with_page_permit(self, page_permit: Option<PagePermit>) -> Self {
         Self {
             page_permit,
             ..self
@@ -53,8 +53,8 @@ impl Source {
     }
 
     /// Counts the request as one that waits for a lock, until the result is dropped.
-    pub(crate) fn waits(&self) -> Option<CountGuard> {
-        self.waiting.as_ref().map(RequestCounter::one_more)
+    pub(crate) fn count_as_waiting(&self) -> Option<CountGuard> {
+        self.waiting.as_ref().map(RequestCounter::increment)
     }
 
     /// The place of the request among the lists of its connection, if those are limited.

@@ -1,4 +1,4 @@
-use super::count;
+use super::add_suspended_time;
 use std::sync::atomic::AtomicI64;
 use std::time::Duration;
 
@@ -13,7 +13,7 @@ fn the_clock_goes_as_the_hardware_does_while_ntp_corrects_the_others() {
         let at = |seconds: i64, asleep: i64| {
             let hardware = seconds * SECOND;
             let monotonic = hardware + seconds * rate_ppm * 1_000;
-            count(hardware, monotonic + asleep * SECOND, monotonic, &slept)
+            add_suspended_time(hardware, monotonic + asleep * SECOND, monotonic, &slept)
         };
         let begin = at(100, 5);
         assert_eq!(at(130, 5).since(begin), Duration::from_secs(30));
@@ -29,7 +29,7 @@ fn the_clock_goes_as_the_hardware_does_while_ntp_corrects_the_others() {
 #[test]
 fn a_thread_that_is_interrupted_between_two_clocks_does_not_set_back_the_time() {
     let slept = AtomicI64::new(i64::MIN);
-    let before = count(100 * SECOND, 107 * SECOND, 100 * SECOND, &slept);
-    let interrupted = count(101 * SECOND, 108 * SECOND, 103 * SECOND, &slept);
+    let before = add_suspended_time(100 * SECOND, 107 * SECOND, 100 * SECOND, &slept);
+    let interrupted = add_suspended_time(101 * SECOND, 108 * SECOND, 103 * SECOND, &slept);
     assert_eq!(interrupted.since(before), Duration::from_secs(1));
 }

@@ -1,4 +1,4 @@
-use super::{block_on, has_call, make_call, submit};
+use super::{block_on, has_pending_call, run_pending_call, submit};
 use crate::sync::oneshot;
 use crate::{clock, spawn};
 use std::sync::mpsc::{Sender, channel};
@@ -14,8 +14,8 @@ async fn hang() -> (Sender<()>, oneshot::Receiver<ThreadId>) {
         assert_eq!(waited, Err(std::sync::mpsc::RecvTimeoutError::Disconnected));
         tell.send(thread::current().id()).expect("the test waits");
     }));
-    assert!(submitted.is_ok() && has_call());
-    make_call().await;
+    assert!(submitted.is_ok() && has_pending_call());
+    run_pending_call().await;
     (release, told)
 }
 

@@ -13,9 +13,9 @@ use tokio::runtime::Runtime;
 
 /// How often the standby thread looks at the main one. It takes over if it finds the same call
 /// twice.
-const LOOK_EVERY: Duration = SYNC_BLOCKS_MAX.checked_div(2).expect("2 is not zero");
+const POLL_EVERY: Duration = SYNC_BLOCKS_MAX.checked_div(2).expect("2 is not zero");
 /// After this many looks without a call it sleeps until the next call, which then pays for waking it.
-const IDLE_LOOKS_MAX: u32 = 400;
+const IDLE_POLLS_MAX: u32 = 400;
 
 type PollMain<'f> = &'f mut (dyn FnMut(&mut Context<'_>) -> Poll<()> + Send);
 
@@ -60,7 +60,7 @@ impl CallState {
 /// Polls `main` until it is ready. It may be polled again after that.
 pub(super) fn run(main: PollMain<'_>) -> io::Result<()> {
     let shared = StandbyState {
-        runtime: crate::start::runtime()?,
+        runtime: crate::start::build_runtime()?,
         main: Mutex::new(main),
         calls: Mutex::default(),
     };
@@ -68,7 +68,7 @@ pub(super) fn run(main: PollMain<'_>) -> io::Result<()> {
         let standby = thread::Builder::new().name("standby".to_owned());
         // The node runs on this stack too, so it has the usual size of a main thread's.
         let standby = standby.stack_size(8 << 20);
-        let standby = standby.spawn_scoped(scope, || shared.stand_by())?;
+        let standby = standby.spawn_scoped(scope, || shared.run_standby_loop())?;
         let guard = StandbyGuard(&shared.calls, standby.thread().clone());
         while let Some(call) = shared.run_until_call() {
             shared.begin_call(&guard.1);
@@ -103,8 +103,8 @@ impl StandbyState<'_> {
         }
     }
 
-    fn stand_by(&self) {
-        let (mut seen, mut idle_looks) = (0, IDLE_LOOKS_MAX);
+    fn run_standby_loop(&self) {
+        let (mut seen, mut idle_looks) = (0, IDLE_POLLS_MAX);
         loop {
             let mut calls = lock(&self.calls);
             if calls.is_over {
@@ -117,16 +117,16 @@ impl StandbyState<'_> {
             } else {
                 0
             };
-            calls.is_standby_asleep = idle_looks > IDLE_LOOKS_MAX;
+            calls.is_standby_asleep = idle_looks > IDLE_POLLS_MAX;
             drop(calls);
-            if idle_looks > IDLE_LOOKS_MAX {
+            if idle_looks > IDLE_POLLS_MAX {
                 thread::park();
                 continue;
             }
             if is_same && is_calling {
                 self.take_over();
             }
-            thread::park_timeout(LOOK_EVERY);
+            thread::park_timeout(POLL_EVERY);
         }
     }
 

@@ -56,7 +56,7 @@ pub struct AuthorityId([u8; 16]);
 
 impl AuthorityId {
     /// The ID for this public key, as a certificate contains it.
-    pub(super) fn of(public_key: &[u8]) -> Self {
+    pub(super) fn from_public_key(public_key: &[u8]) -> Self {
         let hash: [u8; 32] = Sha256::digest(public_key).into();
         Self(std::array::from_fn(|index| hash[index]))
     }
@@ -112,18 +112,18 @@ struct AuthorityKey {
 }
 
 impl AuthorityKey {
-    fn of(secrets: &Secrets) -> Result<Self, IssueError> {
+    fn from_secrets(secrets: &Secrets) -> Result<Self, IssueError> {
         let key = (0..=u8::MAX).find_map(|round| private_key(&secrets.authority_key(round)));
         let key =
             key.ok_or_else(|| IssueError::new("no private key can be derived from the token key"))?;
-        let id = AuthorityId::of(&key.subject_public_key_info());
+        let id = AuthorityId::from_public_key(&key.subject_public_key_info());
         let mut params = CertificateParams::default();
         // During a rotation the old authority signs the certificate of the new one.
         params.is_ca = IsCa::Ca(BasicConstraints::Constrained(1));
         params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
         // The name contains the hash. So a client that knows another cluster reports "unknown
         // authority" instead of "wrong signature".
-        params.distinguished_name = name(&format!("Tenure {id}"));
+        params.distinguished_name = distinguished_name(&format!("Tenure {id}"));
         params.not_before = rcgen::date_time_ymd(1970, 1, 1);
         params.not_after = rcgen::date_time_ymd(2099, 12, 31);
         params.use_authority_key_identifier_extension = true;
@@ -138,15 +138,15 @@ impl AuthorityKey {
 }
 
 impl Authority {
-    fn of(secrets: &Secrets) -> Result<Self, IssueError> {
-        let first = AuthorityKey::of(secrets)?;
-        let other = secrets.each().nth(1);
-        let other = other.as_ref().map(AuthorityKey::of).transpose()?;
+    fn from_secrets(secrets: &Secrets) -> Result<Self, IssueError> {
+        let first = AuthorityKey::from_secrets(secrets)?;
+        let other = secrets.per_key().nth(1);
+        let other = other.as_ref().map(AuthorityKey::from_secrets).transpose()?;
         let other_id = other.as_ref().map(|other| other.id);
         // Only the old authority signs the new one. A certificate for the old one would let an owner
         // of the old key authenticate to servers and clients that know only the new one, until that
         // certificate expires.
-        let old = other.filter(|_| secrets.second() == Some(SecondKeyRole::Old));
+        let old = other.filter(|_| secrets.second_key_role() == Some(SecondKeyRole::Old));
         let known = old.as_ref().unwrap_or(&first);
         let (oldest, oldest_pem) = (known.id, known.certificate.pem());
         let pem = first.certificate.pem();
@@ -178,7 +178,12 @@ impl Authority {
         hosts: &[String],
         now: Duration,
     ) -> Result<CertifiedKey, IssueError> {
-        let (key, mut params) = leaf(role.host(), alternatives(role.host(), hosts)?, now, LIFE)?;
+        let (key, mut params) = new_leaf_params(
+            role.host_name(),
+            subject_alt_names(role.host_name(), hosts)?,
+            now,
+            LIFE,
+        )?;
         if role == CertificateRole::Server {
             let usages = &mut params.extended_key_usages;
             usages.insert(0, ExtendedKeyUsagePurpose::ServerAuth);
@@ -194,7 +199,7 @@ impl Authority {
 }
 
 /// A new key, and the fields of a client certificate for it that is made `now` after 1970.
-pub(super) fn leaf(
+pub(super) fn new_leaf_params(
     common_name: &str,
     alternatives: Vec<SanType>,
     now: Duration,
@@ -206,7 +211,7 @@ pub(super) fn leaf(
     };
     let key = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256).map_err(IssueError::new)?;
     let mut params = CertificateParams::default();
-    params.distinguished_name = name(common_name);
+    params.distinguished_name = distinguished_name(common_name);
     params.subject_alt_names = alternatives;
     params.is_ca = IsCa::ExplicitNoCa;
     params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
@@ -216,7 +221,7 @@ pub(super) fn leaf(
     Ok((key, params))
 }
 
-fn name(common: &str) -> DistinguishedName {
+fn distinguished_name(common: &str) -> DistinguishedName {
     let mut name = DistinguishedName::new();
     name.push(DnType::OrganizationName, "Tenure");
     name.push(DnType::CommonName, common);
@@ -230,7 +235,7 @@ fn private_key(bytes: &[u8; 32]) -> Option<KeyPair> {
     KeyPair::from_pkcs8_der_and_sign_algo(&der, &PKCS_ECDSA_P256_SHA256).ok()
 }
 
-pub(super) fn alternatives(first: &str, hosts: &[String]) -> Result<Vec<SanType>, IssueError> {
+pub(super) fn subject_alt_names(first: &str, hosts: &[String]) -> Result<Vec<SanType>, IssueError> {
     let one = |host: &str| {
         let host = host.trim_start_matches('[').trim_end_matches(']');
         match host.parse::<IpAddr>() {
@@ -265,8 +270,8 @@ impl Authorities {
     /// # Errors
     ///
     /// The library cannot create the key or the certificate.
-    pub fn of(secrets: &Secrets) -> Result<Self, IssueError> {
-        let first = Arc::new(Authority::of(secrets)?);
+    pub fn from_secrets(secrets: &Secrets) -> Result<Self, IssueError> {
+        let first = Arc::new(Authority::from_secrets(secrets)?);
         Ok(Self(watch::Sender::new((first, 0))))
     }
 
@@ -276,49 +281,49 @@ impl Authorities {
     ///
     /// The library cannot create the key or the certificate. Then the previous ones stay in use.
     pub fn replace(&self, secrets: &Secrets) -> Result<(), IssueError> {
-        let next = Arc::new(Authority::of(secrets)?);
+        let next = Arc::new(Authority::from_secrets(secrets)?);
         self.0.send_modify(|now| *now = (next, now.1 + 1));
         Ok(())
     }
 
     /// The ID of the authority that signs.
-    pub fn id(&self) -> AuthorityId {
-        self.now().0.id
+    pub fn signing_id(&self) -> AuthorityId {
+        self.current().0.id
     }
 
     /// The ID by which a client recognizes all servers during a rotation, those that have taken the
     /// last step and those that have not.
-    pub fn oldest(&self) -> AuthorityId {
-        self.now().0.oldest
+    pub fn oldest_id(&self) -> AuthorityId {
+        self.current().0.oldest
     }
 
     /// The certificate of the authority that signs as PEM, for clients that need a file.
     pub fn pem(&self) -> String {
-        self.now().0.pem.clone()
+        self.current().0.pem.clone()
     }
 
-    /// The certificate of the authority [`Authorities::oldest`] as PEM.
+    /// The certificate of the authority [`Authorities::oldest_id`] as PEM.
     pub fn oldest_pem(&self) -> String {
-        self.now().0.oldest_pem.clone()
+        self.current().0.oldest_pem.clone()
     }
 
     /// The IDs of all authorities.
     pub fn ids(&self) -> Vec<AuthorityId> {
-        let (now, _) = self.now();
+        let (now, _) = self.current();
         std::iter::once(now.id).chain(now.other).collect()
     }
 
     /// How often the authorities were replaced.
     pub(super) fn version(&self) -> u64 {
-        self.now().1
+        self.current().1
     }
 
     /// Reports each later version.
-    pub(super) fn versions(&self) -> watch::Receiver<impl Send + Sync + use<>> {
+    pub(super) fn subscribe(&self) -> watch::Receiver<impl Send + Sync + use<>> {
         self.0.subscribe()
     }
 
-    fn now(&self) -> VersionedAuthority {
+    fn current(&self) -> VersionedAuthority {
         self.0.borrow().clone()
     }
 }
@@ -346,7 +351,7 @@ impl RenewingCertificate {
         role: CertificateRole,
         hosts: Vec<String>,
     ) -> Result<Self, IssueError> {
-        let (made, (authority, by)) = (clock::since_1970(), authorities.now());
+        let (made, (authority, by)) = (clock::since_1970(), authorities.current());
         let first = IssuedCertificate {
             made,
             by,
@@ -360,15 +365,14 @@ impl RenewingCertificate {
         })
     }
 
-    /// The current certificate.
-    pub(super) fn now(&self) -> Arc<CertifiedKey> {
-        self.at(clock::since_1970())
+    pub(super) fn current(&self) -> Arc<CertifiedKey> {
+        self.valid_at(clock::since_1970())
     }
 
     /// The certificate for this time since 1970.
-    pub(super) fn at(&self, made: Duration) -> Arc<CertifiedKey> {
+    pub(super) fn valid_at(&self, made: Duration) -> Arc<CertifiedKey> {
         let mut newest = lock(&self.newest);
-        let (authority, by) = self.authorities.now();
+        let (authority, by) = self.authorities.current();
         // The difference also matters if the clock was set back.
         if made.abs_diff(newest.made) > EARLIER || by != newest.by {
             match authority.issue(self.role, &self.hosts, made) {

@@ -4,7 +4,7 @@
 //! the first list with the issuer's name, whichever key signed it, and checks no trust anchor.
 
 use super::x509::{Certificate, SignedDer};
-use super::{CertError, algorithms, pem};
+use super::{CertError, pem, signature_algorithms};
 use rustls::pki_types::{CertificateDer, SubjectPublicKeyInfoDer, TrustAnchor, UnixTime};
 use std::time::Duration;
 use webpki::{
@@ -48,7 +48,7 @@ impl RevocationList {
         let list = CertRevocationList::from(list);
         let mut anchors = anchors.iter();
         let signer = anchors.find(|anchor| anchor.has_signed(list.issuer(), &signed));
-        let signer = signer.map(|anchor| anchor.key().clone());
+        let signer = signer.map(|anchor| anchor.public_key().clone());
         Ok(Self {
             list,
             signed,
@@ -62,7 +62,7 @@ impl RevocationList {
 
     /// Whether it is a list of the authority with this name and one of these keys. Some tools encode
     /// the name in a list otherwise than in the certificates: then the signature decides.
-    fn is_of(&self, name: &[u8], keys: &[&PublicKey]) -> bool {
+    fn is_issued_by(&self, name: &[u8], keys: &[&PublicKey]) -> bool {
         match self.list.issuer() == name {
             true => self.signer.as_ref().is_none_or(|key| keys.contains(&key)),
             false => keys.iter().any(|key| self.signed.is_signed_by(key)),
@@ -73,23 +73,30 @@ impl RevocationList {
 impl ClientAuthorities {
     /// Parses two PEM files, which may be empty. Lists count in both.
     pub(super) fn parse(authorities: &[u8], revoked: &[u8]) -> Result<Self, CertError> {
-        let (certificates, lists) = (pem::certificates(authorities)?, pem::lists(revoked)?);
+        let (certificates, lists) = (
+            pem::parse_certificates(authorities)?,
+            pem::parse_revocation_lists(revoked)?,
+        );
         if certificates.is_empty() && !authorities.is_empty() {
             return Err(CertError::NoCertificate);
         }
         if lists.is_empty() && !revoked.is_empty() {
             return Err(CertError::NoList);
         }
-        if !pem::certificates(revoked)?.is_empty() {
+        if !pem::parse_certificates(revoked)?.is_empty() {
             return Err(CertError::CertificateAmongLists);
         }
         let (mut anchors, mut parsed) = (Vec::new(), Vec::new());
         for (number, der) in (1..).zip(&certificates) {
-            let refused = |error| CertError::of_certificate(number, &error);
+            let refused = |error| CertError::from_parse_error(number, &error);
             anchors.push(anchor_from_trusted_cert(der).map_err(refused)?.to_owned());
             parsed.push(Certificate::parse(der).ok_or_else(|| refused(Error::BadDer))?);
         }
-        let lists = (1..).zip(lists.into_iter().chain(pem::lists(authorities)?));
+        let lists = (1..).zip(
+            lists
+                .into_iter()
+                .chain(pem::parse_revocation_lists(authorities)?),
+        );
         let lists = lists.map(|(number, der)| RevocationList::parse(&der, number, &parsed));
         let lists = lists.collect::<Result<Vec<_>, _>>()?;
         Ok(Self {
@@ -100,14 +107,14 @@ impl ClientAuthorities {
     }
 
     /// Checks the certificate of a client, which also sent `others`, at the time `at`.
-    pub(super) fn check(
+    pub(super) fn verify_client(
         &self,
         leaf: &EndEntityCert<'_>,
         others: &[CertificateDer<'_>],
         at: Duration,
     ) -> Result<(), Error> {
         let (at, usage) = (UnixTime::since_unix_epoch(at), KeyUsage::client_auth());
-        let (algorithms, anchors) = (algorithms().all, &self.anchors);
+        let (algorithms, anchors) = (signature_algorithms().all, &self.anchors);
         let unrevoked = |path: &VerifiedPath<'_>| self.check_revocation(path);
         leaf.verify_for_usage(
             algorithms,
@@ -130,7 +137,7 @@ impl ClientAuthorities {
                 .iter()
                 .filter(|list| list.has_serial(one.serial()));
             if self.revoked_keys.contains(&issuer_key)
-                || lists.any(|list| list.is_of(one.issuer(), &[&issuer_key]))
+                || lists.any(|list| list.is_issued_by(one.issuer(), &[&issuer_key]))
             {
                 return Err(Error::CertRevoked);
             }
@@ -146,16 +153,16 @@ fn revoked_keys(anchors: &[Certificate], lists: &[RevocationList]) -> Vec<Public
         lists.any(|list| {
             let keys = issuer_keys(anchor, anchors);
             // A root has no issuer. Its serial number may also be that of a certificate that it signed.
-            !keys.contains(&anchor.key()) && list.is_of(anchor.issuer(), &keys)
+            !keys.contains(&anchor.public_key()) && list.is_issued_by(anchor.issuer(), &keys)
         })
     };
     let (mut revoked, mut others): (Vec<_>, Vec<_>) = anchors.iter().partition(is_listed);
     let mut keys = Vec::new();
     while let Some(issuer) = revoked.pop() {
         revoked.extend(others.extract_if(.., |other| {
-            issuer_keys(other, anchors).contains(&issuer.key())
+            issuer_keys(other, anchors).contains(&issuer.public_key())
         }));
-        keys.push(issuer.key().clone());
+        keys.push(issuer.public_key().clone());
     }
     keys
 }
@@ -168,5 +175,5 @@ fn issuer_keys<'a>(anchor: &Certificate, anchors: &'a [Certificate]) -> Vec<&'a 
         .filter(|other| other.has_name(anchor.issuer()));
     let (proved, others): (Vec<_>, Vec<_>) = named.partition(|other| other.has_issued(anchor));
     let issuers = if proved.is_empty() { others } else { proved };
-    issuers.into_iter().map(Certificate::key).collect()
+    issuers.into_iter().map(Certificate::public_key).collect()
 }

@@ -28,7 +28,7 @@ impl LifoSemaphore {
     }
 
     /// Waits for a permit. The future may be dropped at any time.
-    pub(super) async fn take(&'static self) -> LifoPermit {
+    pub(super) async fn acquire(&'static self) -> LifoPermit {
         let (give, given) = oneshot::channel();
         {
             let mut state = lock(&self.0);
@@ -48,7 +48,7 @@ impl LifoSemaphore {
     }
 
     /// The newest waiter. If there is none, a permit becomes free.
-    fn next(&self) -> Option<oneshot::Sender<LifoPermit>> {
+    fn pop_newest_waiter(&self) -> Option<oneshot::Sender<LifoPermit>> {
         let mut state = lock(&self.0);
         let next = state.waiting.pop_back();
         state.free += usize::from(next.is_none());
@@ -58,7 +58,7 @@ impl LifoSemaphore {
 
 impl Drop for LifoPermit {
     fn drop(&mut self) {
-        while let Some(next) = self.0.and_then(LifoSemaphore::next) {
+        while let Some(next) = self.0.and_then(LifoSemaphore::pop_newest_waiter) {
             match next.send(Self(self.0)) {
                 Ok(()) => return,
                 // This loop passes the permit on: recursion could overflow the stack.
@@ -84,11 +84,11 @@ mod tests {
     fn the_newest_waiter_goes_first_and_no_permit_is_lost() {
         static TURNS: LifoSemaphore = LifoSemaphore::new(1);
         let wait = || {
-            let mut waiter = Box::pin(TURNS.take());
+            let mut waiter = Box::pin(TURNS.acquire());
             assert!(poll(&mut waiter).is_pending());
             waiter
         };
-        let first = poll(&mut Box::pin(TURNS.take()));
+        let first = poll(&mut Box::pin(TURNS.acquire()));
         assert!(first.is_ready());
         drop([wait(), wait()]);
         let (mut old, mut new, leaves_late, leaves_early) = (wait(), wait(), wait(), wait());

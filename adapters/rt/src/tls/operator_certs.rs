@@ -62,14 +62,14 @@ pub enum CertError {
 }
 
 impl CertError {
-    pub(super) const fn of_certificate(number: usize, error: &webpki::Error) -> Self {
-        let why = why_unreadable(error);
+    pub(super) const fn from_parse_error(number: usize, error: &webpki::Error) -> Self {
+        let why = parse_error_reason(error);
         Self::Certificate { number, why }
     }
 }
 
 /// Why the library cannot parse a certificate, as the end of a sentence.
-const fn why_unreadable(error: &webpki::Error) -> &'static str {
+const fn parse_error_reason(error: &webpki::Error) -> &'static str {
     match error {
         webpki::Error::UnsupportedCertVersion => {
             "is not of version 3: issue it again with an extension, such as subjectAltName"
@@ -106,7 +106,7 @@ impl OperatorCerts {
     }
 
     /// The further names of the server, such as that of a load balancer.
-    pub fn names(&self) -> Vec<String> {
+    pub fn host_names(&self) -> Vec<String> {
         self.0.borrow().names.clone()
     }
 
@@ -116,11 +116,11 @@ impl OperatorCerts {
     /// # Errors
     ///
     /// The files are invalid, or do not match. The previous pair stays in use.
-    pub fn serve(&self, certificate: &[u8], key: &[u8]) -> Result<(), CertError> {
-        let pair = Arc::new(pair(certificate, key)?);
+    pub fn set_server_cert(&self, certificate: &[u8], key: &[u8]) -> Result<(), CertError> {
+        let pair = Arc::new(parse_cert_and_key(certificate, key)?);
         let validity = |(number, der): (usize, &CertificateDer<'_>)| {
             let validity = Certificate::parse(der).and_then(|parsed| parsed.validity());
-            validity.ok_or(CertError::of_certificate(number, &webpki::Error::BadDer))
+            validity.ok_or(CertError::from_parse_error(number, &webpki::Error::BadDer))
         };
         let validities = (1..).zip(&pair.cert).map(validity);
         let validities = validities.collect::<Result<_, _>>()?;
@@ -136,7 +136,7 @@ impl OperatorCerts {
     /// # Errors
     ///
     /// A file has a part that cannot be used. The previous files stay in use.
-    pub fn believe(&self, authorities: &[u8], revoked: &[u8]) -> Result<(), CertError> {
+    pub fn trust_client_cas(&self, authorities: &[u8], revoked: &[u8]) -> Result<(), CertError> {
         let authorities = ClientAuthorities::parse(authorities, revoked)?;
         self.0.send_modify(|known| {
             known.authorities = authorities;
@@ -147,7 +147,7 @@ impl OperatorCerts {
 
     /// When the first certificate of the server's chain expires, since 1970. None if there is no
     /// certificate.
-    pub fn ends(&self) -> Option<Duration> {
+    pub fn expires_at(&self) -> Option<Duration> {
         let known = self.0.borrow();
         known.validities.iter().map(|[_, ends]| *ends).min()
     }
@@ -155,17 +155,17 @@ impl OperatorCerts {
     /// How long the server's chain is still valid, if a certificate is to be renewed by now: from the
     /// last quarter of its validity on, and at most 30 days before its end. With a fixed 30 days, a
     /// certificate that a tool renews every few hours or days would always cause a warning.
-    pub fn ends_soon(&self) -> Option<Duration> {
+    pub fn time_left_if_expiring(&self) -> Option<Duration> {
         let now = clock::since_1970();
         let is_due = |[begins, ends]: &[Duration; 2]| {
             ends.saturating_sub(now) <= RENEWED_BEFORE.min(ends.saturating_sub(*begins) / 4)
         };
         let is_any_due = self.0.borrow().validities.iter().any(is_due);
-        let left = self.ends()?.saturating_sub(now);
+        let left = self.expires_at()?.saturating_sub(now);
         is_any_due.then_some(left)
     }
 
-    pub(super) fn pair(&self) -> Option<Arc<CertifiedKey>> {
+    pub(super) fn server_cert(&self) -> Option<Arc<CertifiedKey>> {
         self.0.borrow().pair.clone()
     }
 
@@ -174,12 +174,12 @@ impl OperatorCerts {
     }
 
     /// Notifies of each later version.
-    pub(super) fn versions(&self) -> watch::Receiver<impl Send + Sync + use<>> {
+    pub(super) fn subscribe(&self) -> watch::Receiver<impl Send + Sync + use<>> {
         self.0.subscribe()
     }
 
     /// The name in a client's certificate, or why the certificate is not valid at the time `at`.
-    pub(super) fn name(
+    pub(super) fn verify_client_name(
         &self,
         chain: &[CertificateDer<'_>],
         at: Duration,
@@ -187,10 +187,11 @@ impl OperatorCerts {
         let Some((leaf, others)) = chain.split_first() else {
             return Err("the client sent no certificate".to_owned());
         };
-        let unreadable = |error| format!("the certificate {}", why_unreadable(&error));
+        let unreadable = |error| format!("the certificate {}", parse_error_reason(&error));
         let leaf = EndEntityCert::try_from(leaf).map_err(unreadable)?;
-        let name = name_in(&leaf).ok_or("the certificate has no URI, DNS name or common name")?;
-        let checked = self.0.borrow().authorities.check(&leaf, others, at);
+        let name =
+            subject_name(&leaf).ok_or("the certificate has no URI, DNS name or common name")?;
+        let checked = self.0.borrow().authorities.verify_client(&leaf, others, at);
         match checked {
             Ok(()) => Ok(name),
             Err(webpki::Error::CertExpired { not_after, .. }) => {
@@ -215,10 +216,13 @@ impl OperatorCerts {
 }
 
 /// Parses a certificate and its key, both PEM.
-pub(super) fn pair(certificate: &[u8], key: &[u8]) -> Result<CertifiedKey, CertError> {
-    let chain = pem::certificates(certificate)?;
+pub(super) fn parse_cert_and_key(
+    certificate: &[u8],
+    key: &[u8],
+) -> Result<CertifiedKey, CertError> {
+    let chain = pem::parse_certificates(certificate)?;
     let leaf = chain.first().ok_or(CertError::NoCertificate)?;
-    EndEntityCert::try_from(leaf).map_err(|error| CertError::of_certificate(1, &error))?;
+    EndEntityCert::try_from(leaf).map_err(|error| CertError::from_parse_error(1, &error))?;
     let key = PrivateKeyDer::from_pem_slice(pem::normalized(key).as_bytes());
     let key = any_supported_type(&key.map_err(|_| CertError::NoKey)?);
     let pair = CertifiedKey::new(chain, key.map_err(|_| CertError::NoKey)?);
@@ -228,7 +232,7 @@ pub(super) fn pair(certificate: &[u8], key: &[u8]) -> Result<CertifiedKey, CertE
 
 /// The name in a certificate. This is the first URI, such as a SPIFFE ID, or else the first DNS
 /// name, or else the common name.
-fn name_in(leaf: &EndEntityCert<'_>) -> Option<String> {
+fn subject_name(leaf: &EndEntityCert<'_>) -> Option<String> {
     let mut names = leaf.valid_uri_names().chain(leaf.valid_dns_names());
     let common_name = || Certificate::parse(&leaf.der())?.common_name();
     names.next().map(str::to_owned).or_else(common_name)

@@ -2,8 +2,8 @@
 
 use super::authority::Authorities;
 use super::operator_certs::OperatorCerts;
-use super::pinned_clients::hash_of;
-use super::verifier::{CertificateRole, TrustedAuthorities, role_of};
+use super::pinned_clients::pinned_hash;
+use super::verifier::{CertificateRole, TrustedAuthorities, certified_role};
 use crate::{lock, select};
 use rustls::pki_types::CertificateDer;
 use std::collections::BTreeSet;
@@ -71,21 +71,25 @@ pub(super) struct CertificateChecker {
 }
 
 impl CertificateChecker {
-    fn versions(&self) -> [u64; 2] {
+    fn trust_versions(&self) -> [u64; 2] {
         [self.authorities.version(), self.given.version()]
     }
 
     /// The identity that a certificate proved `at` this time. Later only its authority and its
     /// revocation are checked again. Otherwise a client with short-lived certificates would lose its
     /// locks with the next change of either.
-    fn user(&self, chain: &[CertificateDer<'_>], at: Duration) -> AuthenticatedUser {
-        if let Some(hash) = chain.first().and_then(hash_of) {
+    fn authenticate(&self, chain: &[CertificateDer<'_>], at: Duration) -> AuthenticatedUser {
+        if let Some(hash) = chain.first().and_then(pinned_hash) {
             return AuthenticatedUser::Enrolled(hash);
         }
-        match role_of(&TrustedAuthorities::Own(self.authorities.clone()), chain) {
+        match certified_role(&TrustedAuthorities::Own(self.authorities.clone()), chain) {
             Some(CertificateRole::Root) => AuthenticatedUser::Root,
             Some(CertificateRole::Server) => AuthenticatedUser::Server,
-            None => match self.given.name(chain, at).and_then(|name| keep(&name)) {
+            None => match self
+                .given
+                .verify_client_name(chain, at)
+                .and_then(|name| intern_user_name(&name))
+            {
                 Ok(name) => AuthenticatedUser::Certified(name),
                 Err(why) => AuthenticatedUser::Refused(why.into()),
             },
@@ -95,21 +99,21 @@ impl CertificateChecker {
 
 impl PeerIdentity {
     /// An identity that never changes.
-    pub(crate) fn always(user: AuthenticatedUser) -> Self {
+    pub(crate) fn fixed(user: AuthenticatedUser) -> Self {
         Self(Arc::new(CallerCredential::Always(user)))
     }
 
     /// The identity according to the certificate that the other end sent `at` this time.
-    pub(super) fn of(
+    pub(super) fn from_chain(
         chain: Option<&[CertificateDer<'static>]>,
         at: Duration,
         checker: &CertificateChecker,
     ) -> Self {
         let Some(chain) = chain else {
-            return Self::always(AuthenticatedUser::Anonymous);
+            return Self::fixed(AuthenticatedUser::Anonymous);
         };
         Self(Arc::new(CallerCredential::Certificate {
-            last: Mutex::new((checker.versions(), checker.user(chain, at))),
+            last: Mutex::new((checker.trust_versions(), checker.authenticate(chain, at))),
             chain: chain.to_vec(),
             at,
             checker: checker.clone(),
@@ -127,9 +131,9 @@ impl PeerIdentity {
                 last,
             } => {
                 let mut last = lock(last);
-                let versions = checker.versions();
+                let versions = checker.trust_versions();
                 if last.0 != versions {
-                    *last = (versions, checker.user(chain, *at));
+                    *last = (versions, checker.authenticate(chain, *at));
                 }
                 last.1.clone()
             }
@@ -138,12 +142,12 @@ impl PeerIdentity {
 
     /// Waits until the identity differs from `user`, because its certificate has become valid or
     /// invalid.
-    pub async fn changes_from(&self, user: &AuthenticatedUser) {
+    pub async fn wait_for_change(&self, user: &AuthenticatedUser) {
         let CallerCredential::Certificate { checker, .. } = &*self.0 else {
             return std::future::pending().await;
         };
         let (mut authorities, mut given) =
-            (checker.authorities.versions(), checker.given.versions());
+            (checker.authorities.subscribe(), checker.given.subscribe());
         while self.user() == *user {
             let changed = select! { biased;
                 changed = authorities.changed() => changed,
@@ -158,7 +162,7 @@ impl PeerIdentity {
 
 /// The user that a certificate names. The name stays in memory for good: each request refers to it,
 /// and there are few.
-fn keep(name: &str) -> Result<&'static str, String> {
+fn intern_user_name(name: &str) -> Result<&'static str, String> {
     static KEPT: Mutex<BTreeSet<&'static str>> = Mutex::new(BTreeSet::new());
     const KEPT_MAX: usize = 65_536;
     let user = format!("cert:{name}");

@@ -7,12 +7,14 @@ use super::CertError;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, CertificateRevocationListDer};
 
-pub(super) fn certificates(file: &[u8]) -> Result<Vec<CertificateDer<'static>>, CertError> {
-    blocks(file, "CERTIFICATE--")
+pub(super) fn parse_certificates(file: &[u8]) -> Result<Vec<CertificateDer<'static>>, CertError> {
+    parse_blocks(file, "CERTIFICATE--")
 }
 
-pub(super) fn lists(file: &[u8]) -> Result<Vec<CertificateRevocationListDer<'static>>, CertError> {
-    blocks(file, "CRL--")
+pub(super) fn parse_revocation_lists(
+    file: &[u8],
+) -> Result<Vec<CertificateRevocationListDer<'static>>, CertError> {
+    parse_blocks(file, "CRL--")
 }
 
 /// The text of a file that `cat` may have joined from others: it keeps their byte order marks, and
@@ -23,7 +25,7 @@ pub(super) fn normalized(file: &[u8]) -> String {
 }
 
 /// The blocks whose first and last lines have `label_end`.
-fn blocks<T: PemObject>(file: &[u8], label_end: &str) -> Result<Vec<T>, CertError> {
+fn parse_blocks<T: PemObject>(file: &[u8], label_end: &str) -> Result<Vec<T>, CertError> {
     let text = normalized(file);
     let found: Result<Vec<T>, _> = T::pem_slice_iter(text.as_bytes()).collect();
     let labels = text.matches(label_end).count();

@@ -4,7 +4,7 @@
 //! the client has its private key, and the stored hash gives the user and the expiry. So everything
 //! that replaces, announces or removes an API key also applies to it.
 
-use super::authority::{IssueError, alternatives, leaf};
+use super::authority::{IssueError, new_leaf_params, subject_alt_names};
 use crate::clock;
 use rustls::pki_types::CertificateDer;
 use sha2::{Digest as _, Sha512_256};
@@ -30,10 +30,10 @@ impl PinnedCertificate {
     ///
     /// The library cannot create the key or the certificate.
     pub fn new(user: &str, authority: &str, life: Duration) -> Result<Self, IssueError> {
-        let names = alternatives(&format!("{authority}{SUFFIX}"), &[])?;
-        let (key, params) = leaf(user, names, clock::since_1970(), life)?;
+        let names = subject_alt_names(&format!("{authority}{SUFFIX}"), &[])?;
+        let (key, params) = new_leaf_params(user, names, clock::since_1970(), life)?;
         let certificate = params.self_signed(&key).map_err(IssueError::new)?;
-        let hash = hash_of(certificate.der());
+        let hash = pinned_hash(certificate.der());
         Ok(Self {
             hash: hash.ok_or_else(|| IssueError::new("the ID of the authority is invalid"))?,
             pem: certificate.pem() + &key.serialize_pem(),
@@ -42,7 +42,7 @@ impl PinnedCertificate {
 }
 
 /// The stored form of a certificate. None if it is of another kind.
-pub(super) fn hash_of(certificate: &CertificateDer<'_>) -> Option<KeyHash> {
+pub(super) fn pinned_hash(certificate: &CertificateDer<'_>) -> Option<KeyHash> {
     let parsed = EndEntityCert::try_from(certificate).ok()?;
     let authority = parsed.valid_dns_names().next()?.strip_suffix(SUFFIX)?;
     let named = u32::from_str_radix(authority.get(..8)?, 16).ok()?;

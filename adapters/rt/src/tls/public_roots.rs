@@ -1,8 +1,8 @@
 //! Connections to programs outside the cluster. Their certificates are checked as a browser does:
 //! by their chain, their dates and the name of the host.
 
-use super::pem::certificates;
-use super::{CertError, Connector, provider};
+use super::pem::parse_certificates;
+use super::{CertError, Connector, crypto_provider};
 use rustls::pki_types::ServerName;
 use rustls::{ClientConfig, RootCertStore, version};
 use std::sync::Arc;
@@ -25,21 +25,21 @@ impl Connector {
     /// # Errors
     ///
     /// See [`ExternalTlsError`].
-    pub fn to_host(host: &str, authorities: &[u8]) -> Result<Self, ExternalTlsError> {
+    pub fn for_external_host(host: &str, authorities: &[u8]) -> Result<Self, ExternalTlsError> {
         let name = ServerName::try_from(host.trim_matches(['[', ']']).to_owned());
         let name = name.map_err(|_| ExternalTlsError::Host)?;
         let mut roots = RootCertStore::empty();
-        roots.add_parsable_certificates(certificates(authorities)?);
+        roots.add_parsable_certificates(parse_certificates(authorities)?);
         if roots.is_empty() {
             return Err(CertError::NoCertificate.into());
         }
-        let config = ClientConfig::builder_with_provider(Arc::clone(provider()))
+        let config = ClientConfig::builder_with_provider(Arc::clone(crypto_provider()))
             .with_protocol_versions(&[&version::TLS13])
             .expect("the algorithms are those of TLS 1.3")
             .with_root_certificates(roots);
         Ok(Self {
             host: Some(name),
-            ..Self::of(config.with_no_client_auth())
+            ..Self::from_config(config.with_no_client_auth())
         })
     }
 }

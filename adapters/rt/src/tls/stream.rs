@@ -2,7 +2,7 @@
 
 use super::peer_identity::CertificateChecker;
 use super::verifier::CertificateRole;
-use super::{AuthenticatedUser, Connector, PeerIdentity, Port, TlsAcceptor, failed};
+use super::{AuthenticatedUser, Connector, PeerIdentity, Port, TlsAcceptor, handshake_error};
 use crate::clock;
 use rustls::pki_types::ServerName;
 use rustls::{ClientConnection, Connection, Error, InvalidMessage, ServerConnection};
@@ -15,7 +15,7 @@ use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _, Re
 use tokio::net::TcpStream;
 
 /// How long a handshake may take.
-const GREETING_PATIENCE: Duration = Duration::from_secs(5);
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
 /// How many handshakes of each kind are computed at the same time. Each has its own thread. So they
 /// do not block the thread that awaits them, and take little time from the others when thousands of
 /// clients reconnect together.
@@ -52,14 +52,15 @@ impl TlsStream {
         socket: TcpStream,
         with: &Connector,
     ) -> io::Result<(Self, PeerIdentity)> {
-        let own = || ServerName::try_from(CertificateRole::Server.host());
+        let own = || ServerName::try_from(CertificateRole::Server.host_name());
         let name = with.host.clone().map_or_else(own, Ok);
         let name = name.map_err(io::Error::other)?;
         let tls = ClientConnection::new(with.config.clone(), name).map_err(io::Error::other)?;
-        let session = greet(socket, tls.into(), (None, HandshakeClass::Others)).await?;
+        let session =
+            handshake_with_timeout(socket, tls.into(), (None, HandshakeClass::Others)).await?;
         let server = match &with.checker {
-            Some(checker) => session.other_end(checker, HandshakeClass::Others).await?,
-            None => PeerIdentity::always(AuthenticatedUser::Server),
+            Some(checker) => session.verify_peer(checker, HandshakeClass::Others).await?,
+            None => PeerIdentity::fixed(AuthenticatedUser::Server),
         };
         Ok((session, server))
     }
@@ -75,14 +76,14 @@ impl TlsStream {
             Port::Peers => HandshakeClass::Others,
             Port::Clients | Port::Http => HandshakeClass::Clients,
         };
-        let session = greet(socket, tls.into(), (for_plain, queue)).await?;
-        let caller = session.other_end(&with.checker, queue).await?;
+        let session = handshake_with_timeout(socket, tls.into(), (for_plain, queue)).await?;
+        let caller = session.verify_peer(&with.checker, queue).await?;
         Ok((session, caller))
     }
 
     /// The identity that the other end has proved in the handshake. The result does not borrow the
     /// session, because threads can't share the sockets of the simulator.
-    fn other_end(
+    fn verify_peer(
         &self,
         checker: &CertificateChecker,
         queue: HandshakeClass,
@@ -91,11 +92,11 @@ impl TlsStream {
         let (at, checker) = (clock::since_1970(), checker.clone());
         async move {
             if chain.is_none() {
-                return Ok(PeerIdentity::of(None, at, &checker));
+                return Ok(PeerIdentity::from_chain(None, at, &checker));
             }
             // Checking signatures takes time, too.
-            let check = move || PeerIdentity::of(chain.as_deref(), at, &checker);
-            aside(queue, check).await
+            let check = move || PeerIdentity::from_chain(chain.as_deref(), at, &checker);
+            offload(queue, check).await
         }
     }
 }
@@ -103,13 +104,13 @@ impl TlsStream {
 impl TlsAcceptor {
     /// Whether this client begins without TLS, and may do so. Its first byte stays in the socket.
     #[cfg(not(madsim))]
-    pub(crate) async fn admits_without_tls(&self, socket: &TcpStream) -> io::Result<bool> {
+    pub(crate) async fn is_allowed_plaintext(&self, socket: &TcpStream) -> io::Result<bool> {
         const HANDSHAKE: u8 = 22; // RFC 8446, section 5.1
         if !self.allows_plain_http || !socket.peer_addr()?.ip().is_loopback() {
             return Ok(false);
         }
         let mut first = [0];
-        let peeked = clock::timeout(GREETING_PATIENCE, socket.peek(&mut first)).await;
+        let peeked = clock::timeout(HANDSHAKE_TIMEOUT, socket.peek(&mut first)).await;
         peeked.ok_or(io::ErrorKind::TimedOut)??;
         Ok(first != [HANDSHAKE])
     }
@@ -117,7 +118,10 @@ impl TlsAcceptor {
     /// The sockets of the simulator cannot show a byte without taking it, and threads can't share
     /// them.
     #[cfg(madsim)]
-    pub(crate) fn admits_without_tls(&self, _: &TcpStream) -> std::future::Ready<io::Result<bool>> {
+    pub(crate) fn is_allowed_plaintext(
+        &self,
+        _: &TcpStream,
+    ) -> std::future::Ready<io::Result<bool>> {
         assert!(!self.allows_plain_http, "a simulated port has one protocol");
         std::future::ready(Ok(false))
     }
@@ -125,7 +129,7 @@ impl TlsAcceptor {
     /// Whether the first packet of a client that should use TLS begins with `start`. Its bytes stay
     /// in the socket.
     #[cfg(not(madsim))]
-    pub(crate) async fn receives_plain(
+    pub(crate) async fn has_plaintext_prefix(
         &self,
         socket: &TcpStream,
         start: &[u8],
@@ -134,34 +138,33 @@ impl TlsAcceptor {
             return Ok(false);
         }
         let mut first = vec![0; start.len()];
-        let peeked = clock::timeout(GREETING_PATIENCE, socket.peek(&mut first)).await;
+        let peeked = clock::timeout(HANDSHAKE_TIMEOUT, socket.peek(&mut first)).await;
         peeked.ok_or(io::ErrorKind::TimedOut)??;
         Ok(first == start)
     }
 
-    /// Never, for the reasons of `admits_without_tls`.
+    /// Never, for the reasons of `is_allowed_plaintext`.
     #[cfg(madsim)]
-    pub(crate) fn receives_plain(
+    pub(crate) fn has_plaintext_prefix(
         &self,
         socket: &TcpStream,
         _: &[u8],
     ) -> std::future::Ready<io::Result<bool>> {
-        self.admits_without_tls(socket)
+        self.is_allowed_plaintext(socket)
     }
 }
 
-/// Makes the handshake within its timeout.
-async fn greet(
+async fn handshake_with_timeout(
     socket: TcpStream,
     tls: Connection,
     how: (Option<&str>, HandshakeClass),
 ) -> io::Result<TlsStream> {
-    let greeted = clock::timeout(GREETING_PATIENCE, shake_hands(socket, tls, how));
+    let greeted = clock::timeout(HANDSHAKE_TIMEOUT, run_handshake(socket, tls, how));
     let late = || io::Error::new(io::ErrorKind::TimedOut, "the TLS handshake takes too long");
     greeted.await.unwrap_or_else(|| Err(late()))
 }
 
-async fn shake_hands(
+async fn run_handshake(
     mut socket: TcpStream,
     mut tls: Connection,
     (for_plain, mut queue): (Option<&str>, HandshakeClass),
@@ -180,7 +183,7 @@ async fn shake_hands(
         if poll_fn(|context| poll_receive(&mut socket, &mut tls, context)).await? == 0 {
             return Err(io::ErrorKind::UnexpectedEof.into());
         }
-        let computed = aside(queue, move || {
+        let computed = offload(queue, move || {
             let state = tls.process_new_packets();
             (tls, state)
         });
@@ -194,15 +197,15 @@ async fn shake_hands(
                 (readable, ended) = (state.plaintext_bytes_to_read(), state.peer_has_closed());
             }
             Err(error) => {
-                refuse(&mut socket, &mut tls, &error, for_plain).await;
-                return Err(failed(&error));
+                send_handshake_error(&mut socket, &mut tls, &error, for_plain).await;
+                return Err(handshake_error(&error));
             }
         }
     }
 }
 
 /// Sends the reason for a failed handshake, in a form that the other side understands.
-async fn refuse(
+async fn send_handshake_error(
     socket: &mut TcpStream,
     tls: &mut Connection,
     error: &Error,
@@ -244,20 +247,20 @@ async fn answer_plain(socket: &mut TcpStream, text: &str) -> io::Result<()> {
 
 /// Computes something on another thread.
 #[cfg(not(madsim))]
-async fn aside<T: Send + 'static>(
+async fn offload<T: Send + 'static>(
     queue: HandshakeClass,
     work: impl FnOnce() -> T + Send + 'static,
 ) -> io::Result<T> {
     use super::handshake_limit::LifoSemaphore;
     /// One for each kind of handshake.
     static TURNS: [LifoSemaphore; 3] = [const { LifoSemaphore::new(COMPUTED_AT_ONCE) }; 3];
-    let _place = TURNS[queue as usize].take().await;
+    let _place = TURNS[queue as usize].acquire().await;
     crate::run_blocking(work).await
 }
 
 /// The simulator has only one thread.
 #[cfg(madsim)]
-async fn aside<T>(_: HandshakeClass, work: impl FnOnce() -> T) -> io::Result<T> {
+async fn offload<T>(_: HandshakeClass, work: impl FnOnce() -> T) -> io::Result<T> {
     Ok(work())
 }
 
@@ -269,7 +272,7 @@ fn poll_send(
 ) -> Poll<io::Result<()>> {
     while tls.wants_write() {
         let written = tls.write_tls(&mut SyncIoAdapter { socket, context });
-        if ready!(polled(written))? == 0 {
+        if ready!(to_poll(written))? == 0 {
             return Poll::Ready(Err(io::ErrorKind::WriteZero.into()));
         }
     }
@@ -282,7 +285,7 @@ fn poll_receive(
     tls: &mut Connection,
     context: &mut Context<'_>,
 ) -> Poll<io::Result<usize>> {
-    polled(tls.read_tls(&mut SyncIoAdapter { socket, context }))
+    to_poll(tls.read_tls(&mut SyncIoAdapter { socket, context }))
 }
 
 /// Adapts a socket for a library that supports only blocking ones. It never blocks, and wakes the
@@ -293,14 +296,14 @@ struct SyncIoAdapter<'s, 'c, 'w> {
 }
 
 /// Converts an operation that would block into one that is pending.
-fn polled<T>(done: io::Result<T>) -> Poll<io::Result<T>> {
+fn to_poll<T>(done: io::Result<T>) -> Poll<io::Result<T>> {
     match done {
         Err(error) if error.kind() == io::ErrorKind::WouldBlock => Poll::Pending,
         done => Poll::Ready(done),
     }
 }
 
-fn unpolled<T>(done: Poll<io::Result<T>>) -> io::Result<T> {
+fn from_poll<T>(done: Poll<io::Result<T>>) -> io::Result<T> {
     match done {
         Poll::Ready(done) => done,
         Poll::Pending => Err(io::ErrorKind::WouldBlock.into()),
@@ -311,17 +314,17 @@ impl io::Read for SyncIoAdapter<'_, '_, '_> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let mut buffer = ReadBuf::new(buffer);
         let read = Pin::new(&mut *self.socket).poll_read(self.context, &mut buffer);
-        unpolled(read).map(|()| buffer.filled().len())
+        from_poll(read).map(|()| buffer.filled().len())
     }
 }
 
 impl io::Write for SyncIoAdapter<'_, '_, '_> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        unpolled(Pin::new(&mut *self.socket).poll_write(self.context, bytes))
+        from_poll(Pin::new(&mut *self.socket).poll_write(self.context, bytes))
     }
 
     fn write_vectored(&mut self, slices: &[IoSlice<'_>]) -> io::Result<usize> {
-        unpolled(Pin::new(&mut *self.socket).poll_write_vectored(self.context, slices))
+        from_poll(Pin::new(&mut *self.socket).poll_write_vectored(self.context, slices))
     }
 
     fn flush(&mut self) -> io::Result<()> {
@@ -345,7 +348,7 @@ impl AsyncRead for TlsStream {
                 return Poll::Ready(Err(io::ErrorKind::UnexpectedEof.into()));
             }
             let state = session.tls.process_new_packets();
-            let state = state.map_err(|error| failed(&error))?;
+            let state = state.map_err(|error| handshake_error(&error))?;
             session.readable = state.plaintext_bytes_to_read();
             session.ended = state.peer_has_closed();
             // TLS itself may have to answer, for example with new keys. If the socket is full, the

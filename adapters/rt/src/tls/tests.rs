@@ -18,7 +18,7 @@ mod pinned_clients;
 mod rotation;
 
 fn authority(byte: u8) -> Authorities {
-    Authorities::of(&Secrets::new([byte; 32])).expect("the key is good")
+    Authorities::from_secrets(&Secrets::new([byte; 32])).expect("the key is good")
 }
 
 /// A listener of a server with this authority.
@@ -29,22 +29,25 @@ async fn listen(authority: &Authorities, port: Port) -> Listener {
 /// A listener of a server with certificates that an operator provided.
 async fn listen_with(authority: &Authorities, given: &OperatorCerts, port: Port) -> Listener {
     let hosts = vec!["db1.example".to_owned(), "127.0.0.1".to_owned()];
-    let server = LocalCertificate::server(authority, hosts).expect("the names are good");
+    let server = LocalCertificate::for_server(authority, hosts).expect("the names are good");
     let any = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
     let listener = Listener::bind(any).await.expect("a port is free");
     listener.with_tls(Some(TlsAcceptor::new(&server, given, port)))
 }
 
 /// Connects a dialer to a listener. Returns the result of each side.
-async fn meet(listener: Listener, dialer: Dialer) -> (io::Result<Stream>, io::Result<Stream>) {
+async fn connect_pair(
+    listener: Listener,
+    dialer: Dialer,
+) -> (io::Result<Stream>, io::Result<Stream>) {
     let address = listener.local_addr().expect("it listens");
     let dialed = spawn(async move { dialer.connect(address).await });
     let (incoming, _) = listener.accept().await;
-    let taken = incoming.greet().await;
+    let taken = incoming.handshake().await;
     (taken, dialed.await.expect("it ends"))
 }
 
-async fn say(from: &mut Stream, to: &mut Stream, text: &str) {
+async fn assert_delivers(from: &mut Stream, to: &mut Stream, text: &str) {
     let mut output = BytesMut::from(text);
     from.write_all(&mut output).await.expect("it is connected");
     let mut heard = BytesMut::new();
@@ -56,10 +59,10 @@ async fn say(from: &mut Stream, to: &mut Stream, text: &str) {
 
 #[test]
 fn every_server_makes_the_same_authority_of_the_token_key() {
-    assert_eq!(authority(1).id(), authority(1).id());
-    assert_ne!(authority(1).id(), authority(2).id());
-    let digits = authority(1).id().to_string();
-    assert_eq!(digits.parse(), Ok(authority(1).id()));
+    assert_eq!(authority(1).signing_id(), authority(1).signing_id());
+    assert_ne!(authority(1).signing_id(), authority(2).signing_id());
+    let digits = authority(1).signing_id().to_string();
+    assert_eq!(digits.parse(), Ok(authority(1).signing_id()));
     assert_eq!(digits[1..].parse::<AuthorityId>(), Err(()));
     assert_eq!(
         digits.replace(&digits[..1], "+").parse::<AuthorityId>(),
@@ -72,11 +75,11 @@ fn each_caller_is_known_by_its_certificate() {
     let callers = |authority: &Authorities| {
         [
             (
-                LocalCertificate::server(authority, Vec::new()).ok(),
+                LocalCertificate::for_server(authority, Vec::new()).ok(),
                 AuthenticatedUser::Server,
             ),
             (
-                LocalCertificate::root(authority).ok(),
+                LocalCertificate::for_root(authority).ok(),
                 AuthenticatedUser::Root,
             ),
             (None, AuthenticatedUser::Anonymous),
@@ -86,17 +89,20 @@ fn each_caller_is_known_by_its_certificate() {
         let ours = authority(1);
         for port in [Port::Clients, Port::Http, Port::Peers] {
             for (me, user) in callers(&ours) {
-                let dialer = Dialer::with(Connector::new(ours.id(), me.as_ref()), OnLoopback::Tls);
-                let (taken, dialed) = meet(listen(&ours, port).await, dialer).await;
+                let dialer = Dialer::with(
+                    Connector::new(ours.signing_id(), me.as_ref()),
+                    OnLoopback::Tls,
+                );
+                let (taken, dialed) = connect_pair(listen(&ours, port).await, dialer).await;
                 if port == Port::Peers && user != AuthenticatedUser::Server {
                     assert!(taken.is_err(), "{user:?} is no peer");
                     continue;
                 }
                 let (mut taken, mut dialed) =
                     (taken.expect("it is let in"), dialed.expect("it is"));
-                assert_eq!(taken.caller().user(), user);
-                say(&mut dialed, &mut taken, "who has deploy/prod?").await;
-                say(&mut taken, &mut dialed, &"x".repeat(300_000)).await;
+                assert_eq!(taken.peer_identity().user(), user);
+                assert_delivers(&mut dialed, &mut taken, "who has deploy/prod?").await;
+                assert_delivers(&mut taken, &mut dialed, &"x".repeat(300_000)).await;
                 drop(dialed);
                 let end = taken.read(&mut BytesMut::new()).await;
                 assert_eq!(end.expect("it ends with a word"), 0);
@@ -110,14 +116,23 @@ fn each_caller_is_known_by_its_certificate() {
 fn a_certificate_of_another_cluster_proves_nothing() {
     block_on(async {
         let (ours, theirs) = (authority(1), authority(2));
-        let root = LocalCertificate::root(&theirs).ok();
-        let dialer = Dialer::with(Connector::new(ours.id(), root.as_ref()), OnLoopback::Tls);
-        let (taken, _) = meet(listen(&ours, Port::Clients).await, dialer).await;
-        let user = taken.expect("it may authenticate later").caller().user();
+        let root = LocalCertificate::for_root(&theirs).ok();
+        let dialer = Dialer::with(
+            Connector::new(ours.signing_id(), root.as_ref()),
+            OnLoopback::Tls,
+        );
+        let (taken, _) = connect_pair(listen(&ours, Port::Clients).await, dialer).await;
+        let user = taken
+            .expect("it may authenticate later")
+            .peer_identity()
+            .user();
         assert!(matches!(user, AuthenticatedUser::Refused(_)), "{user:?}");
-        let server = LocalCertificate::server(&theirs, Vec::new()).ok();
-        let dialer = Dialer::with(Connector::new(ours.id(), server.as_ref()), OnLoopback::Tls);
-        let (taken, _) = meet(listen(&ours, Port::Peers).await, dialer).await;
+        let server = LocalCertificate::for_server(&theirs, Vec::new()).ok();
+        let dialer = Dialer::with(
+            Connector::new(ours.signing_id(), server.as_ref()),
+            OnLoopback::Tls,
+        );
+        let (taken, _) = connect_pair(listen(&ours, Port::Peers).await, dialer).await;
         assert!(taken.is_err());
     })
     .expect("there is a runtime");
@@ -127,8 +142,8 @@ fn a_certificate_of_another_cluster_proves_nothing() {
 fn a_server_of_another_cluster_is_not_believed() {
     block_on(async {
         let (ours, theirs) = (authority(1), authority(2));
-        let dialer = Dialer::with(Connector::new(ours.id(), None), OnLoopback::Tls);
-        let (_, dialed) = meet(listen(&theirs, Port::Clients).await, dialer).await;
+        let dialer = Dialer::with(Connector::new(ours.signing_id(), None), OnLoopback::Tls);
+        let (_, dialed) = connect_pair(listen(&theirs, Port::Clients).await, dialer).await;
         let error = dialed.err().expect("it is another one").to_string();
         assert!(error.contains("does not belong to this cluster"), "{error}");
     })
@@ -141,15 +156,15 @@ fn an_operator_is_no_server() {
         let ours = authority(1);
         let any = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
         let listener = Listener::bind(any).await.expect("a port is free");
-        let root = LocalCertificate::root(&ours).expect("the key is good");
+        let root = LocalCertificate::for_root(&ours).expect("the key is good");
         let listener = listener.with_tls(Some(TlsAcceptor::new(
             &root,
             &OperatorCerts::default(),
             Port::Clients,
         )));
-        let (_, dialed) = meet(
+        let (_, dialed) = connect_pair(
             listener,
-            Dialer::with(Connector::new(ours.id(), None), OnLoopback::Tls),
+            Dialer::with(Connector::new(ours.signing_id(), None), OnLoopback::Tls),
         )
         .await;
         assert!(dialed.is_err());
@@ -161,7 +176,7 @@ fn an_operator_is_no_server() {
 fn a_peer_that_speaks_no_tls_is_told_so() {
     block_on(async {
         let ours = authority(1);
-        let (_, dialed) = meet(listen(&ours, Port::Http).await, Dialer::PLAIN).await;
+        let (_, dialed) = connect_pair(listen(&ours, Port::Http).await, Dialer::PLAIN).await;
         assert!(dialed.is_ok(), "it is only a connection");
 
         let listener = listen(&ours, Port::Http).await;
@@ -175,7 +190,11 @@ fn a_peer_that_speaks_no_tls_is_told_so() {
             answer
         });
         let (incoming, _) = listener.accept().await;
-        let error = incoming.greet().await.err().expect("it is no handshake");
+        let error = incoming
+            .handshake()
+            .await
+            .err()
+            .expect("it is no handshake");
         assert_eq!(error.to_string(), "it does not use TLS");
         let answer = asked.await.expect("it ends");
         let answer = std::str::from_utf8(&answer).expect("it is text");
@@ -190,10 +209,10 @@ fn a_peer_that_speaks_no_tls_is_told_so() {
         let any = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
         let listener = Listener::bind(any).await.expect("a port is free");
         let address = listener.local_addr().expect("it listens");
-        let dialer = Dialer::with(Connector::new(ours.id(), None), OnLoopback::Tls);
+        let dialer = Dialer::with(Connector::new(ours.signing_id(), None), OnLoopback::Tls);
         let dialed = spawn(async move { dialer.connect(address).await });
         let (incoming, _) = listener.accept().await;
-        let mut plain = incoming.greet().await.expect("there is nothing to do");
+        let mut plain = incoming.handshake().await.expect("there is nothing to do");
         let mut hello = BytesMut::from("a server that speaks first");
         plain.write_all(&mut hello).await.expect("it is connected");
         let error = dialed.await.expect("it ends").err().expect("it is no TLS");

@@ -3,8 +3,8 @@
 //! The dates of these certificates are ignored. A server whose clock starts at 1970 must still be
 //! let in, and the keys exist only in the memory of a process.
 
-use super::algorithms;
 use super::authority::{Authorities, AuthorityId};
+use super::signature_algorithms;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::crypto::verify_tls13_signature;
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
@@ -23,7 +23,7 @@ pub(super) enum CertificateRole {
 
 impl CertificateRole {
     /// The name in the certificates of this role.
-    pub(super) const fn host(self) -> &'static str {
+    pub(super) const fn host_name(self) -> &'static str {
         match self {
             Self::Server => "tenure.internal",
             Self::Root => "root.tenure.internal",
@@ -41,7 +41,7 @@ pub(super) enum TrustedAuthorities {
 }
 
 impl TrustedAuthorities {
-    fn has(&self, id: AuthorityId) -> bool {
+    fn contains(&self, id: AuthorityId) -> bool {
         match self {
             Self::Named(named) => *named == id,
             Self::Own(authorities) => authorities.ids().contains(&id),
@@ -51,19 +51,19 @@ impl TrustedAuthorities {
 
 /// The role that an accepted authority certifies for the owner of a certificate. None if none of
 /// them signed the certificate.
-pub(super) fn role_of(
+pub(super) fn certified_role(
     believed: &TrustedAuthorities,
     chain: &[CertificateDer<'_>],
 ) -> Option<CertificateRole> {
     let (chain, now) = (chain.split_first()?, UnixTime::now());
     [CertificateRole::Server, CertificateRole::Root]
         .into_iter()
-        .find(|role| check(believed, chain, *role, KeyUsage::client_auth(), now).is_ok())
+        .find(|role| verify_chain(believed, chain, *role, KeyUsage::client_auth(), now).is_ok())
 }
 
 /// Checks that an accepted authority signed this certificate, for this role and use. The new
 /// authority may stand between them, if the old one signed it.
-fn check(
+fn verify_chain(
     believed: &TrustedAuthorities,
     (leaf, others): (&CertificateDer<'_>, &[CertificateDer<'_>]),
     role: CertificateRole,
@@ -73,13 +73,14 @@ fn check(
     let anchors = others
         .iter()
         .filter_map(|one| anchor_from_trusted_cert(one).ok());
-    let is_ours = |anchor: &_| believed.has(AuthorityId::of(&spki_for_anchor(anchor)));
+    let is_ours =
+        |anchor: &_| believed.contains(AuthorityId::from_public_key(&spki_for_anchor(anchor)));
     let anchors: Vec<_> = anchors.filter(is_ours).collect();
     if anchors.is_empty() {
         return Err(webpki::Error::UnknownIssuer);
     }
     let leaf = EndEntityCert::try_from(leaf)?;
-    let algorithms = algorithms().all;
+    let algorithms = signature_algorithms().all;
     let check_at = |time| {
         leaf.verify_for_usage(algorithms, &anchors, others, time, usage, None, None)
             .map(drop)
@@ -89,8 +90,8 @@ fn check(
         Err(webpki::Error::CertNotValidYet { not_before, .. }) => check_at(not_before),
         checked => checked,
     }?;
-    let name =
-        ServerName::try_from(role.host()).map_err(|_| webpki::Error::MalformedDnsIdentifier)?;
+    let name = ServerName::try_from(role.host_name())
+        .map_err(|_| webpki::Error::MalformedDnsIdentifier)?;
     leaf.verify_is_valid_for_subject_name(&name)
 }
 
@@ -107,7 +108,7 @@ impl ServerCertVerifier for ServerVerifier {
         _: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        check_server(&self.0, (leaf, others), KeyUsage::server_auth(), now)?;
+        verify_server_chain(&self.0, (leaf, others), KeyUsage::server_auth(), now)?;
         Ok(ServerCertVerified::assertion())
     }
 
@@ -126,27 +127,29 @@ impl ServerCertVerifier for ServerVerifier {
         cert: &CertificateDer<'_>,
         signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        verify_tls13_signature(message, cert, signed, algorithms())
+        verify_tls13_signature(message, cert, signed, signature_algorithms())
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        algorithms().supported_schemes()
+        signature_algorithms().supported_schemes()
     }
 }
 
 /// Checks the certificate of a server of the cluster, for a handshake.
-fn check_server(
+fn verify_server_chain(
     believed: &TrustedAuthorities,
     chain: (&CertificateDer<'_>, &[CertificateDer<'_>]),
     usage: KeyUsage,
     now: UnixTime,
 ) -> Result<(), CertificateError> {
-    check(believed, chain, CertificateRole::Server, usage, now).map_err(|error| match error {
-        webpki::Error::UnknownIssuer => CertificateError::UnknownIssuer,
-        webpki::Error::InvalidSignatureForPublicKey => CertificateError::BadSignature,
-        webpki::Error::CertNotValidForName(_) => CertificateError::NotValidForName,
-        _ => CertificateError::ApplicationVerificationFailure,
-    })
+    verify_chain(believed, chain, CertificateRole::Server, usage, now).map_err(
+        |error| match error {
+            webpki::Error::UnknownIssuer => CertificateError::UnknownIssuer,
+            webpki::Error::InvalidSignatureForPublicKey => CertificateError::BadSignature,
+            webpki::Error::CertNotValidForName(_) => CertificateError::NotValidForName,
+            _ => CertificateError::ApplicationVerificationFailure,
+        },
+    )
 }
 
 /// Asks clients for a certificate.
@@ -178,7 +181,7 @@ impl ClientCertVerifier for ClientVerifier {
         now: UnixTime,
     ) -> Result<ClientCertVerified, Error> {
         if self.only_servers {
-            check_server(&self.believed, (leaf, others), KeyUsage::client_auth(), now)?;
+            verify_server_chain(&self.believed, (leaf, others), KeyUsage::client_auth(), now)?;
         }
         Ok(ClientCertVerified::assertion())
     }
@@ -203,10 +206,10 @@ impl ClientCertVerifier for ClientVerifier {
         if !self.only_servers && EndEntityCert::try_from(cert).is_err() {
             return Ok(HandshakeSignatureValid::assertion());
         }
-        verify_tls13_signature(message, cert, signed, algorithms())
+        verify_tls13_signature(message, cert, signed, signature_algorithms())
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        algorithms().supported_schemes()
+        signature_algorithms().supported_schemes()
     }
 }

@@ -1,6 +1,6 @@
 //! The fields of certificates and revocation lists (RFC 5280) that `webpki` does not show.
 
-use super::algorithms;
+use super::signature_algorithms;
 use rustls::pki_types::SubjectPublicKeyInfoDer;
 use std::time::Duration;
 use webpki::RawPublicKeyEntity;
@@ -11,19 +11,19 @@ use yasna::{ASN1Result, BERReader, Tag, parse_der};
 const COMMON_NAME: [u64; 4] = [2, 5, 4, 3];
 
 /// The DER of each element of a sequence.
-fn elements(sequence: &[u8]) -> Option<Vec<Vec<u8>>> {
+fn sequence_elements(sequence: &[u8]) -> Option<Vec<Vec<u8>>> {
     let each = |reader: BERReader<'_, '_>| reader.collect_sequence_of(|one| one.read_der());
     parse_der(sequence, each).ok()
 }
 
 /// The tag of an element, and its content.
-fn split(element: &[u8]) -> Option<(Tag, Vec<u8>)> {
+fn split_tag(element: &[u8]) -> Option<(Tag, Vec<u8>)> {
     let tagged = parse_der(element, |reader| reader.read_tagged_der()).ok()?;
     Some((tagged.tag(), tagged.value().to_vec()))
 }
 
-fn content(element: &[u8]) -> Option<Vec<u8>> {
-    split(element).map(|(_, content)| content)
+fn element_content(element: &[u8]) -> Option<Vec<u8>> {
+    split_tag(element).map(|(_, content)| content)
 }
 
 /// A certificate or a revocation list, with its signature.
@@ -36,11 +36,11 @@ pub(super) struct SignedDer {
 
 impl SignedDer {
     pub(super) fn parse(der: &[u8]) -> Option<Self> {
-        let [body, algorithm, signature] = elements(der)?.try_into().ok()?;
+        let [body, algorithm, signature] = sequence_elements(der)?.try_into().ok()?;
         let (signature, _) = parse_der(&signature, |reader| reader.read_bitvec_bytes()).ok()?;
         Some(Self {
             body,
-            algorithm: content(&algorithm)?,
+            algorithm: element_content(&algorithm)?,
             signature,
         })
     }
@@ -49,7 +49,7 @@ impl SignedDer {
         let Ok(key) = RawPublicKeyEntity::try_from(key) else {
             return false;
         };
-        let all = algorithms().all.iter();
+        let all = signature_algorithms().all.iter();
         all.filter(|one| *one.signature_alg_id() == *self.algorithm)
             .any(|one| {
                 key.verify_signature(*one, &self.body, &self.signature)
@@ -59,7 +59,7 @@ impl SignedDer {
 
     /// Whether this revocation list is of version 1, which states no version.
     pub(super) fn is_list_of_version_1(&self) -> bool {
-        let first = elements(&self.body).and_then(|fields| split(fields.first()?));
+        let first = sequence_elements(&self.body).and_then(|fields| split_tag(fields.first()?));
         first.is_some_and(|(tag, _)| tag != TAG_INTEGER)
     }
 }
@@ -77,15 +77,15 @@ pub(super) struct Certificate {
 impl Certificate {
     pub(super) fn parse(der: &[u8]) -> Option<Self> {
         let signed = SignedDer::parse(der)?;
-        let fields = elements(&signed.body)?;
-        let has_version = split(fields.first()?)?.0 == Tag::context(0);
+        let fields = sequence_elements(&signed.body)?;
+        let has_version = split_tag(fields.first()?)?.0 == Tag::context(0);
         let [serial, _, issuer, validity, subject, key, ..] = &fields[usize::from(has_version)..]
         else {
             return None;
         };
         Some(Self {
-            serial: content(serial)?,
-            issuer: content(issuer)?,
+            serial: element_content(serial)?,
+            issuer: element_content(issuer)?,
             validity: validity.clone(),
             subject: subject.clone(),
             key: key.clone().into(),
@@ -103,13 +103,13 @@ impl Certificate {
         &self.issuer
     }
 
-    pub(super) const fn key(&self) -> &SubjectPublicKeyInfoDer<'static> {
+    pub(super) const fn public_key(&self) -> &SubjectPublicKeyInfoDer<'static> {
         &self.key
     }
 
     /// Whether its subject is this name of an issuer.
     pub(super) fn has_name(&self, name: &[u8]) -> bool {
-        content(&self.subject).is_some_and(|subject| subject == name)
+        element_content(&self.subject).is_some_and(|subject| subject == name)
     }
 
     /// Whether the owner of this certificate signed something that names this issuer.
@@ -123,7 +123,9 @@ impl Certificate {
 
     /// When the certificate begins and ends, since 1970.
     pub(super) fn validity(&self) -> Option<[Duration; 2]> {
-        let both = parse_der(&self.validity, |reader| reader.collect_sequence_of(time));
+        let both = parse_der(&self.validity, |reader| {
+            reader.collect_sequence_of(parse_time)
+        });
         both.ok()?.try_into().ok()
     }
 
@@ -155,7 +157,7 @@ fn from_utf16(bytes: &[u8]) -> Option<String> {
     char::decode_utf16(units).map(Result::ok).collect()
 }
 
-fn time(reader: BERReader<'_, '_>) -> ASN1Result<Duration> {
+fn parse_time(reader: BERReader<'_, '_>) -> ASN1Result<Duration> {
     let time = match reader.lookahead_tag()? {
         TAG_UTCTIME => *reader.read_utctime()?.datetime(),
         _ => *reader.read_generalized_time()?.datetime(),

@@ -1,6 +1,6 @@
 //! Makes a backup from the data directory of a stopped server, which needs no majority.
 
-use super::mark_of;
+use super::first_key_mark;
 use crate::console::progress::Progress;
 use crate::data_dir::open;
 use crate::token_key;
@@ -55,7 +55,7 @@ impl From<DiskError> for OfflineBackupError {
 /// # Errors
 ///
 /// See [`OfflineBackupError`].
-pub fn save_from(dir: &Path, to: &mut File) -> Result<Option<String>, OfflineBackupError> {
+pub fn save_from_data_dir(dir: &Path, to: &mut File) -> Result<Option<String>, OfflineBackupError> {
     let empty = || OfflineBackupError::Empty(dir.to_owned());
     let opening = DiskOpener::begin_reading(dir)?;
     let has_log_end = open::check_has_log_end(dir, &opening);
@@ -63,12 +63,12 @@ pub fn save_from(dir: &Path, to: &mut File) -> Result<Option<String>, OfflineBac
     let cluster = superblock.identity.cluster;
     // A restore refuses a clock that is earlier than `taken`. So a clock that was set back must not
     // give this time, or the new fences would begin just above those of this server.
-    let taken = clock::since_1970().max(last_write(dir).unwrap_or_default());
+    let taken = clock::since_1970().max(last_log_write(dir).unwrap_or_default());
     let seed = Seed::new(getrandom::u64().map_err(io::Error::from)?);
-    let (mut log, recovered, restored) = open::read(opening, seed)?;
+    let (mut log, recovered, restored) = open::read_full_state(opening, seed)?;
     let mut machine = match restored {
         Some(restored) => restored.machine,
-        None => Machine::seeded(seed).in_cluster(genesis(dir, &superblock.config)?),
+        None => Machine::with_seed(seed).with_genesis(decode_genesis(dir, &superblock.config)?),
     };
     while machine.applied() < recovered.decided {
         let entries = log.load(machine.applied().next(), recovered.decided)?;
@@ -81,13 +81,13 @@ pub fn save_from(dir: &Path, to: &mut File) -> Result<Option<String>, OfflineBac
     if machine.applied().get() == 0 {
         return Err(empty());
     }
-    let secrets = token_key::read(&token_key::in_data(dir));
+    let secrets = token_key::read(&token_key::path_in_data_dir(dir));
     to.write_all(&[0; HEADER_BYTES])?;
     let header = BackupHeader {
         cluster,
         id: write_snapshot(&mut machine, cluster, to)?,
         taken,
-        token_key: secrets.ok().as_ref().map(mark_of),
+        token_key: secrets.ok().as_ref().map(first_key_mark),
         undecided,
     };
     to.rewind()?;
@@ -97,13 +97,13 @@ pub fn save_from(dir: &Path, to: &mut File) -> Result<Option<String>, OfflineBac
 }
 
 /// When the log in the data directory `dir` was last written, since 1970.
-fn last_write(dir: &Path) -> Option<Duration> {
+fn last_log_write(dir: &Path) -> Option<Duration> {
     let files = fs::read_dir(dir.join("wal")).ok()?;
     let times = files.filter_map(|file| file.ok()?.metadata().ok()?.modified().ok());
     times.max()?.duration_since(UNIX_EPOCH).ok()
 }
 
-fn genesis(dir: &Path, config: &[u8]) -> Result<SharedConfig, OfflineBackupError> {
+fn decode_genesis(dir: &Path, config: &[u8]) -> Result<SharedConfig, OfflineBackupError> {
     let invalid = |error| OfflineBackupError::Data(format!("{}: {error}", dir.display()));
     SharedConfig::parse(config).map_err(invalid)
 }
@@ -119,7 +119,7 @@ fn apply_accepted(machine: &mut Machine, recovered: &RecoveredState) -> u64 {
         let open = found.ballot.filter(|_| Some(found.slot) > base);
         // Nothing counts behind the stop-sign of its epoch. The sign itself only changes the voters.
         let is_void = open.is_some_and(|ballot| {
-            ballot.epoch < machine.shared().epoch() || found.entry.kind() == EntryKind::Stop
+            ballot.epoch < machine.shared_config().epoch() || found.entry.kind() == EntryKind::Stop
         });
         if is_void || found.slot != machine.applied().next() {
             break;
@@ -138,7 +138,7 @@ fn write_snapshot(machine: &mut Machine, of: ClusterId, to: &mut File) -> io::Re
     let mut progress = Progress::of_bytes("Saving the backup", None);
     let (id, _) = machine.write_snapshot(|_, chunk| {
         progress.add(chunk.len());
-        to.write_all(&encoder.chunk(chunk))?;
+        to.write_all(&encoder.add_chunk(chunk))?;
         to.write_all(chunk)
     })?;
     to.write_all(&encoder.finish(id.hash).0)?;

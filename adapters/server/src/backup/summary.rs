@@ -1,6 +1,6 @@
 //! What a backup contains and what its restore loses, in words for operators.
 
-use super::{Backup, mark_of};
+use super::{Backup, first_key_mark};
 use std::time::Duration;
 use tenure_core::node::Secrets;
 use tenure_rt::clock;
@@ -9,8 +9,7 @@ use time::UtcDateTime;
 /// A backup that is dated no further ahead than this needs no warning: a restore can wait so long.
 const CLOCK_TOLERANCE: Duration = Duration::from_mins(1);
 
-/// A time since 1970, as RFC 3339 writes it.
-fn date(since_1970: Duration) -> String {
+fn format_rfc3339(since_1970: Duration) -> String {
     let seconds = i64::try_from(since_1970.as_secs()).unwrap_or(i64::MAX);
     let at = UtcDateTime::from_unix_timestamp(seconds).unwrap_or(UtcDateTime::MAX);
     let (hour, minute, second) = at.as_hms();
@@ -19,24 +18,24 @@ fn date(since_1970: Duration) -> String {
 
 impl Backup {
     /// When the backup was made, as RFC 3339 writes it.
-    pub fn taken(&self) -> String {
-        date(self.header.taken)
+    pub fn created_at(&self) -> String {
+        format_rfc3339(self.header.taken)
     }
 
     /// A warning if this machine would not restore the backup because of its date.
     pub fn clock_warning(&self) -> Option<String> {
         let now = clock::since_1970();
-        (self.header.taken > now + CLOCK_TOLERANCE).then(|| self.later_than(now))
+        (self.header.taken > now + CLOCK_TOLERANCE).then(|| self.future_date_message(now))
     }
 
     /// What it means that the backup is dated after `now`, and what to do.
-    pub(super) fn later_than(&self, now: Duration) -> String {
+    pub(super) fn future_date_message(&self, now: Duration) -> String {
         format!(
             "this machine's clock is earlier than the backup ({} and {}), which prevents a restore: fencing \
              tokens could repeat. Correct the clock that is wrong. If that is the server's clock, also run `tenure snapshot \
              set-age FILE TIME`, with at least the true age of the backup, such as 48h",
-            date(now),
-            self.taken()
+            format_rfc3339(now),
+            self.created_at()
         )
     }
 
@@ -44,7 +43,7 @@ impl Backup {
     pub fn counts(&self) -> [(&'static str, usize); 7] {
         let machine = &self.machine;
         [
-            ("zones", machine.shared().zones().len()),
+            ("zones", machine.shared_config().zones().len()),
             ("grants", machine.grants_len()),
             ("sessions", machine.sessions_len()),
             ("waiting", machine.tickets_len()),
@@ -55,7 +54,7 @@ impl Backup {
     }
 
     /// What a cluster that is restored from the backup lacks, one sentence each.
-    pub fn losses(&self) -> Vec<String> {
+    pub fn restore_losses(&self) -> Vec<String> {
         let (slot, machine) = (self.header.id.slot, &self.machine);
         let (sessions, waiting) = (machine.sessions_len(), machine.tickets_len());
         let mut losses = vec![
@@ -76,7 +75,7 @@ impl Backup {
                 "The entries from index {first} on are kept as one server accepted them. After a change of leader the old cluster may have decided others."
             ));
         }
-        let members_min = machine.shared().policy().members_min;
+        let members_min = machine.shared_config().policy().members_min;
         if members_min > 1 {
             losses.push(format!(
                 "members_min={members_min} is unset, so that the first server can serve alone."
@@ -86,9 +85,9 @@ impl Backup {
     }
 
     /// What is lost because the new cluster has the token keys `secrets`.
-    pub(super) fn loss_of_key(&self, secrets: &Secrets) -> Option<String> {
+    pub(super) fn key_change_loss(&self, secrets: &Secrets) -> Option<String> {
         let cause = match self.header.token_key {
-            Some(mark) if secrets.each().any(|one| mark_of(&one) == mark) => return None,
+            Some(mark) if secrets.per_key().any(|one| first_key_mark(&one) == mark) => return None,
             Some(_) => "The token key is not that of the backup:",
             None => "Unless the token key is that of the old cluster,",
         };

@@ -6,24 +6,24 @@ use crate::console::progress::{INTERVAL, ProgressLine};
 use prometheus::Registry;
 use std::time::Duration;
 use tenure_host::PublishedConfig;
-use tenure_http::client::{HttpRequest, ask_at};
+use tenure_http::client::{HttpRequest, send_to_host};
 use tenure_rt::clock;
 use tenure_rt::net::Dialer;
 
 /// How long another server may take to report its status.
-const PATIENCE: Duration = Duration::from_secs(1);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Runs until this server has applied all entries that the others had applied when it started.
-pub(crate) async fn show(config: PublishedConfig, dialer: Dialer, registry: Registry) {
+pub(crate) async fn show_progress(config: PublishedConfig, dialer: Dialer, registry: Registry) {
     let Some(mut line) = ProgressLine::on_terminal() else {
         return;
     };
-    let goal = applied_by_others(&config, &dialer).await;
+    let goal = fetch_peers_applied(&config, &dialer).await;
     let began = clock::now();
     loop {
         // Most starts need less time than this, and show nothing.
         clock::sleep(INTERVAL).await;
-        let applied = applied_here(&registry);
+        let applied = local_applied_slot(&registry);
         if applied >= goal {
             return line.finish("This server has caught up.\n");
         }
@@ -36,11 +36,12 @@ pub(crate) async fn show(config: PublishedConfig, dialer: Dialer, registry: Regi
 }
 
 /// The last entry that another server has applied. Zero if none answers.
-async fn applied_by_others(config: &PublishedConfig, dialer: &Dialer) -> u64 {
-    let (config, ask) = (config.now(), HttpRequest::get("/v1/server"));
+async fn fetch_peers_applied(config: &PublishedConfig, dialer: &Dialer) -> u64 {
+    let (config, ask) = (config.current(), HttpRequest::get("/v1/server"));
     let mut last = 0;
     for member in config.members().iter().filter(|it| it.node != config.me()) {
-        let answer = clock::timeout(PATIENCE, ask_at(dialer, &member.http, &ask)).await;
+        let answer =
+            clock::timeout(REQUEST_TIMEOUT, send_to_host(dialer, &member.http, &ask)).await;
         if let Some(Ok((200, status))) = answer {
             last = last.max(status["applied"].as_u64().unwrap_or_default());
         }
@@ -48,7 +49,7 @@ async fn applied_by_others(config: &PublishedConfig, dialer: &Dialer) -> u64 {
     last
 }
 
-fn applied_here(registry: &Registry) -> u64 {
+fn local_applied_slot(registry: &Registry) -> u64 {
     let families = registry.gather();
     let mut families = families.iter();
     let family = families.find(|family| family.name() == "tenure_log_applied_slot");

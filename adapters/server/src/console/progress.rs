@@ -94,7 +94,7 @@ impl fmt::Display for ByteCount {
 }
 
 /// Shows `what` and the seconds that have passed, until `work` is done.
-pub async fn timed<T>(what: &str, work: impl Future<Output = T>) -> T {
+pub async fn show_elapsed<T>(what: &str, work: impl Future<Output = T>) -> T {
     let (mut work, began) = (pin!(work), clock::now());
     let Some(mut line) = ProgressLine::on_terminal() else {
         return work.await;
@@ -109,7 +109,7 @@ pub async fn timed<T>(what: &str, work: impl Future<Output = T>) -> T {
 }
 
 /// Shows `what` until `work` is done, which blocks its thread and cannot count its steps.
-pub(crate) fn during<T>(what: &str, work: impl FnOnce() -> T) -> T {
+pub(crate) fn show_while_blocking<T>(what: &str, work: impl FnOnce() -> T) -> T {
     let mut line = ProgressLine::on_terminal();
     if let Some(line) = &mut line {
         line.update(format!("{what} …"));

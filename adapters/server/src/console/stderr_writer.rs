@@ -15,7 +15,7 @@ use std::time::Duration;
 /// The maximum size of the queue.
 const WAITING_BYTES_MAX: usize = 1 << 20;
 /// How long a process that ends waits until its last lines are written.
-const LAST_LINES_PATIENCE: Duration = Duration::from_secs(1);
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Counts dropped lines, for Prometheus.
 pub(crate) static LEFT_OUT: LazyLock<IntCounter> = LazyLock::new(|| {
@@ -38,8 +38,8 @@ static SHOWS_PROGRESS: AtomicBool = AtomicBool::new(false);
 /// # Errors
 ///
 /// The system cannot create a thread.
-pub fn begin(left_out_line: fn(u64) -> String) -> io::Result<()> {
-    let messages = StderrQueue::written_to(io::stderr(), left_out_line)?;
+pub fn start_thread(left_out_line: fn(u64) -> String) -> io::Result<()> {
+    let messages = StderrQueue::spawn_writer(io::stderr(), left_out_line)?;
     // A second call has no effect: its thread gets no lines.
     drop(MESSAGES.set(messages));
     Ok(())
@@ -48,11 +48,11 @@ pub fn begin(left_out_line: fn(u64) -> String) -> io::Result<()> {
 /// Waits until all lines are written, for at most a second.
 pub fn flush() {
     if let Some(messages) = MESSAGES.get() {
-        messages.flush(LAST_LINES_PATIENCE);
+        messages.flush(FLUSH_TIMEOUT);
     }
 }
 
-/// Writes whole lines to standard error. After a call to [`begin`] it never blocks.
+/// Writes whole lines to standard error. After a call to [`start_thread`] it never blocks.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct StderrWriter;
 
@@ -60,13 +60,13 @@ impl StderrWriter {
     /// Replaces the last line of the terminal. The next lines that are written erase this text.
     pub(crate) fn show_progress(self, text: &str) {
         SHOWS_PROGRESS.store(!text.is_empty(), Ordering::Relaxed);
-        drop(send(&[ERASE, text.as_bytes()].concat()));
+        drop(write_or_enqueue(&[ERASE, text.as_bytes()].concat()));
     }
 }
 
-fn send(bytes: &[u8]) -> io::Result<()> {
+fn write_or_enqueue(bytes: &[u8]) -> io::Result<()> {
     match MESSAGES.get() {
-        Some(messages) => messages.add(bytes),
+        Some(messages) => messages.enqueue(bytes),
         None => io::stderr().write_all(bytes)?,
     }
     Ok(())
@@ -75,8 +75,8 @@ fn send(bytes: &[u8]) -> io::Result<()> {
 impl Write for StderrWriter {
     fn write(&mut self, lines: &[u8]) -> io::Result<usize> {
         match SHOWS_PROGRESS.swap(false, Ordering::Relaxed) {
-            true => send(&[ERASE, lines].concat())?,
-            false => send(lines)?,
+            true => write_or_enqueue(&[ERASE, lines].concat())?,
+            false => write_or_enqueue(lines)?,
         }
         Ok(lines.len())
     }
@@ -105,7 +105,7 @@ struct StderrBuffer {
 }
 
 impl StderrQueue {
-    fn written_to(
+    fn spawn_writer(
         to: impl Write + Send + 'static,
         left_out_line: fn(u64) -> String,
     ) -> io::Result<Arc<Self>> {
@@ -117,18 +117,18 @@ impl StderrQueue {
         });
         let writer = Arc::clone(&messages);
         let thread = thread::Builder::new().name("messages".to_owned());
-        thread.spawn(move || writer.write(to))?;
+        thread.spawn(move || writer.run_writer(to))?;
         Ok(messages)
     }
 
-    fn queue(&self) -> MutexGuard<'_, StderrBuffer> {
+    fn lock_buffer(&self) -> MutexGuard<'_, StderrBuffer> {
         tenure_rt::lock(&self.queue)
     }
 
-    fn add(&self, lines: &[u8]) {
-        let mut queue = self.queue();
+    fn enqueue(&self, lines: &[u8]) {
+        let mut queue = self.lock_buffer();
         if queue.lines.len() + lines.len() > WAITING_BYTES_MAX {
-            return queue.leave_out(1);
+            return queue.count_dropped(1);
         }
         if queue.left_out > 0 {
             let line = (self.left_out_line)(std::mem::take(&mut queue.left_out));
@@ -138,22 +138,22 @@ impl StderrQueue {
         self.news.notify_one();
     }
 
-    fn write(&self, mut to: impl Write) {
+    fn run_writer(&self, mut to: impl Write) {
         let mut lines = Vec::new();
         loop {
             {
                 let waits = |queue: &mut StderrBuffer| queue.lines.is_empty();
-                let queue = self.news.wait_while(self.queue(), waits);
+                let queue = self.news.wait_while(self.lock_buffer(), waits);
                 let mut queue = queue.unwrap_or_else(PoisonError::into_inner);
                 std::mem::swap(&mut queue.lines, &mut lines);
                 queue.is_writing = true;
             }
             let written = to.write_all(&lines);
-            let mut queue = self.queue();
+            let mut queue = self.lock_buffer();
             queue.is_writing = false;
             if written.is_err() {
                 let count = lines.iter().filter(|byte| **byte == b'\n').count();
-                queue.leave_out(count as u64);
+                queue.count_dropped(count as u64);
             }
             self.written.notify_all();
             lines.clear();
@@ -162,13 +162,13 @@ impl StderrQueue {
 
     fn flush(&self, patience: Duration) {
         let waits = |queue: &mut StderrBuffer| queue.is_writing || !queue.lines.is_empty();
-        let queue = self.queue();
+        let queue = self.lock_buffer();
         drop(self.written.wait_timeout_while(queue, patience, waits));
     }
 }
 
 impl StderrBuffer {
-    fn leave_out(&mut self, lines: u64) {
+    fn count_dropped(&mut self, lines: u64) {
         self.left_out += lines;
         LEFT_OUT.inc_by(lines);
     }
@@ -186,16 +186,16 @@ mod tests {
     fn lines_that_are_not_read_are_left_out_and_counted() {
         let (reader, writer) = io::pipe().expect("the system has pipes");
         let left_out_line = |count| format!("left out {count}\n");
-        let messages = StderrQueue::written_to(writer, left_out_line).expect("there is a thread");
+        let messages = StderrQueue::spawn_writer(writer, left_out_line).expect("there is a thread");
         let line = format!("{}\n", "x".repeat(1023));
         let most = WAITING_BYTES_MAX / line.len();
         // More lines than a pipe can hold.
-        messages.add(line.repeat(most).as_bytes());
-        while !messages.queue().lines.is_empty() {
+        messages.enqueue(line.repeat(most).as_bytes());
+        while !messages.lock_buffer().lines.is_empty() {
             thread::yield_now();
         }
         for _ in 0..most + 7 {
-            messages.add(line.as_bytes());
+            messages.enqueue(line.as_bytes());
         }
         messages.flush(Duration::from_millis(1));
 
@@ -203,11 +203,11 @@ mod tests {
         for _ in 0..2 * most {
             assert_eq!(lines.next().map(|line| line.len()), Some(1023));
         }
-        messages.add(b"last\n");
+        messages.enqueue(b"last\n");
         assert_eq!(lines.next().as_deref(), Some("left out 7"));
         assert_eq!(lines.next().as_deref(), Some("last"));
         messages.flush(Duration::from_secs(20));
-        assert!(!messages.queue().is_writing, "all is written");
+        assert!(!messages.lock_buffer().is_writing, "all is written");
     }
 
     /// A disk that is full for the first write.
@@ -231,10 +231,10 @@ mod tests {
         let (reader, writer) = io::pipe().expect("the system has pipes");
         let full = FullOnceWriter(Some(io::ErrorKind::StorageFull.into()), writer);
         let left_out_line = |count| format!("left out {count}\n");
-        let messages = StderrQueue::written_to(full, left_out_line).expect("there is a thread");
-        messages.add(b"one\ntwo\n");
+        let messages = StderrQueue::spawn_writer(full, left_out_line).expect("there is a thread");
+        messages.enqueue(b"one\ntwo\n");
         messages.flush(Duration::from_secs(20));
-        messages.add(b"three\n");
+        messages.enqueue(b"three\n");
         let mut lines = BufReader::new(reader).lines().map_while(Result::ok);
         assert_eq!(lines.next().as_deref(), Some("left out 2"));
         assert_eq!(lines.next().as_deref(), Some("three"));

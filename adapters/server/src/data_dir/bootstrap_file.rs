@@ -17,7 +17,7 @@ const UNFINISHED: &str = "founding.new";
 /// The file exists but is damaged. It may have contained a promise of this server.
 pub(crate) fn load(dir: &Path) -> Result<Option<BootstrapRecord>, DiskError> {
     let (doing, path) = ("read", dir.join(NAME));
-    match small_files::read(&path) {
+    match small_files::read_if_exists(&path) {
         Ok(bytes) => {
             let record = bytes.map(|bytes| BootstrapRecord::parse(&bytes));
             record.transpose().map_err(|_| DiskError::FileDamaged(path))
@@ -27,8 +27,8 @@ pub(crate) fn load(dir: &Path) -> Result<Option<BootstrapRecord>, DiskError> {
 }
 
 /// Stores a record. It is durable when the function returns.
-pub(crate) fn keep(dir: &Path, record: &BootstrapRecord) -> io::Result<()> {
-    small_files::replace(dir, NAME, &record.encode())
+pub(crate) fn store_record(dir: &Path, record: &BootstrapRecord) -> io::Result<()> {
+    small_files::replace_durably(dir, NAME, &record.encode())
 }
 
 /// Removes the file once the data directory is formatted, since no other server asks for it any
@@ -45,7 +45,7 @@ pub(crate) fn remove(dir: &Path) {
 
 #[cfg(test)]
 mod tests {
-    use super::{NAME, keep, load, remove};
+    use super::{NAME, load, remove, store_record};
     use tenure_core::base::ids::{Incarnation, NodeId};
     use tenure_core::config::bootstrap::{BootstrapRecord, Founders};
 
@@ -66,7 +66,7 @@ mod tests {
             ..alone.clone()
         };
         for record in [alone, agreed] {
-            keep(dir, &record).expect("there is room");
+            store_record(dir, &record).expect("there is room");
             assert_eq!(load(dir).expect("it is whole"), Some(record));
         }
         let mut bytes = std::fs::read(dir.join(NAME)).expect("it is there");

@@ -3,17 +3,17 @@
 use prometheus::{IntGauge, IntGaugeVec, Opts, Registry};
 use std::path::PathBuf;
 use tenure_disk::DiskUsage;
-use tenure_host::metrics::{VALID, as_gauge, shown_fresh};
+use tenure_host::metrics::{VALID, as_gauge, register_on_scrape};
 
 /// Registers the metrics of the data directory `data`.
-pub(crate) fn show(registry: &Registry, data: PathBuf) {
+pub(crate) fn register_metrics(registry: &Registry, data: PathBuf) {
     let help = "Size of the data directory, by part.";
     let parts = Opts::new("tenure_disk_used_bytes", help);
     let parts = IntGaugeVec::new(parts, &["part"]).expect(VALID);
     let help = "Free space on the disk of the data directory.";
     let free = IntGauge::new("tenure_disk_free_bytes", help).expect(VALID);
     let metrics = vec![Box::new(parts.clone()) as _, Box::new(free.clone()) as _];
-    shown_fresh(registry, metrics, move || match DiskUsage::in_dir(&data) {
+    register_on_scrape(registry, metrics, move || match DiskUsage::measure(&data) {
         Ok(used) => {
             free.set(as_gauge(used.free));
             for (part, bytes) in [("log", used.log), ("snapshots", used.snapshots)] {

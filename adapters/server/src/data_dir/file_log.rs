@@ -51,15 +51,15 @@ impl Log for FileLog {
         }
     }
 
-    fn waits_for_segment(&mut self, record: Option<&Record>) -> bool {
-        self.disk.waits_for_segment(record)
+    fn is_segment_pending(&mut self, record: Option<&Record>) -> bool {
+        self.disk.is_segment_pending(record)
     }
 
     fn space(&mut self) -> io::Result<DiskSpace> {
         Ok(self.disk.space()?)
     }
 
-    fn keeper(&mut self) -> Option<Box<dyn SnapshotStore<Truncation>>> {
+    fn take_snapshot_store(&mut self) -> Option<Box<dyn SnapshotStore<Truncation>>> {
         let files = self.snapshots.take()?;
         let restoring = None;
         Some(Box::new(FileSnapshotStore { files, restoring }))
@@ -81,9 +81,9 @@ impl Log for FileLog {
         Ok(FileGroup(self.disk.seal()?))
     }
 
-    fn promise(&mut self, ballot: Ballot, membership: Option<Membership>) -> DiskJob<()> {
+    fn store_promise(&mut self, ballot: Ballot, membership: Option<Membership>) -> DiskJob<()> {
         let writer = self.disk.superblock_writer();
-        Box::new(move || Ok(writer.promise(ballot, membership)?))
+        Box::new(move || Ok(writer.store_promise(ballot, membership)?))
     }
 
     fn store_level(&mut self, level: Level) -> DiskJob<()> {
@@ -102,7 +102,7 @@ impl Log for FileLog {
 }
 
 impl SnapshotStore<Truncation> for FileSnapshotStore {
-    fn chunk(&mut self, slot: Slot, index: u32, bytes: &Bytes) -> io::Result<()> {
+    fn write_chunk(&mut self, slot: Slot, index: u32, bytes: &Bytes) -> io::Result<()> {
         if index == 0
             && self
                 .restoring
@@ -113,21 +113,21 @@ impl SnapshotStore<Truncation> for FileSnapshotStore {
         }
         if let Some(restoring) = &mut self.restoring {
             // An error is reported at the end of the snapshot.
-            drop(restoring.chunk(bytes));
+            drop(restoring.read_chunk(bytes));
         }
-        Ok(self.files.chunk(slot, index, bytes)?)
+        Ok(self.files.write_chunk(slot, index, bytes)?)
     }
 
-    fn receive(&mut self, received: SnapshotRestorePlan) {
+    fn begin_receive(&mut self, received: SnapshotRestorePlan) {
         self.restoring = Some(received.restore());
     }
 
-    fn give_up(&mut self) -> io::Result<()> {
+    fn abort_snapshot(&mut self) -> io::Result<()> {
         self.restoring = None;
-        Ok(self.files.give_up()?)
+        Ok(self.files.abort_snapshot()?)
     }
 
-    fn done(
+    fn finish_snapshot(
         &mut self,
         id: SnapshotId,
         chunks: u32,
@@ -141,29 +141,31 @@ impl SnapshotStore<Truncation> for FileSnapshotStore {
         {
             Ok(machine) => machine.map(Box::new),
             Err(error) => {
-                self.give_up()?;
+                self.abort_snapshot()?;
                 return Ok(SnapshotOutcome::Bad(error.to_string()));
             }
         };
-        Ok(match (self.files.done(id, chunks, keep)?, machine) {
-            (tenure_disk::SnapshotOutcome::Durable, None) => SnapshotOutcome::Durable,
-            (tenure_disk::SnapshotOutcome::Durable, Some(machine)) => {
-                SnapshotOutcome::Restored(machine)
-            }
-            (tenure_disk::SnapshotOutcome::GivenUp(why), _) => SnapshotOutcome::GivenUp(why),
-        })
+        Ok(
+            match (self.files.finish_snapshot(id, chunks, keep)?, machine) {
+                (tenure_disk::SnapshotOutcome::Durable, None) => SnapshotOutcome::Durable,
+                (tenure_disk::SnapshotOutcome::Durable, Some(machine)) => {
+                    SnapshotOutcome::Restored(machine)
+                }
+                (tenure_disk::SnapshotOutcome::GivenUp(why), _) => SnapshotOutcome::GivenUp(why),
+            },
+        )
     }
 
-    fn load(&mut self, id: SnapshotId, index: u32) -> io::Result<Option<Bytes>> {
-        Ok(self.files.load(id, index)?)
+    fn load_chunk(&mut self, id: SnapshotId, index: u32) -> io::Result<Option<Bytes>> {
+        Ok(self.files.load_chunk(id, index)?)
     }
 
     fn truncate(&mut self, truncation: &mut Truncation) -> io::Result<()> {
         Ok(self.files.truncate(truncation)?)
     }
 
-    fn tidy(&mut self) -> io::Result<()> {
-        Ok(self.files.tidy()?)
+    fn remove_truncated(&mut self) -> io::Result<()> {
+        Ok(self.files.remove_truncated()?)
     }
 }
 

@@ -40,13 +40,13 @@ type PeerIncarnations = BTreeMap<NodeId, Incarnation>;
 /// The latest known configuration of the cluster that began with `genesis`, if it is newer than
 /// that.
 pub(crate) fn load(dir: &Path, genesis: &SharedConfig) -> Option<SharedConfig> {
-    let found = last(dir)?;
+    let found = load_config(dir)?;
     let is_ours = found.cluster() == genesis.cluster();
-    (is_ours && found.relation_of(genesis.mark()) == ConfigRelation::Behind).then_some(found)
+    (is_ours && found.relation_of(genesis.version()) == ConfigRelation::Behind).then_some(found)
 }
 
 /// The latest known configuration in this data directory.
-pub(crate) fn last(dir: &Path) -> Option<SharedConfig> {
+pub(crate) fn load_config(dir: &Path) -> Option<SharedConfig> {
     let bytes = std::fs::read(dir.join(NAME)).ok()?;
     let (check, rest) = bytes.split_first_chunk::<8>()?;
     if u64::from_le_bytes(*check) != hash64(rest) {
@@ -57,7 +57,7 @@ pub(crate) fn last(dir: &Path) -> Option<SharedConfig> {
 }
 
 /// Whether this user lacks the right to read the configuration in this data directory.
-pub(crate) fn is_denied(dir: &Path) -> bool {
+pub(crate) fn is_access_denied(dir: &Path) -> bool {
     let opened = std::fs::File::open(dir.join(NAME));
     opened.is_err_and(|error| error.kind() == io::ErrorKind::PermissionDenied)
 }
@@ -93,14 +93,14 @@ pub(crate) fn open_peers(
 ) -> Result<PeerIncarnations, StartError> {
     let mut peers = load_peers(dir, own, must_exist)?;
     if peers.remove(&own.node).is_none() {
-        save_with_own(dir, own, &peers).map_err(io_error("written", dir))?;
+        save_peers_with_self(dir, own, &peers).map_err(io_error("written", dir))?;
     }
     Ok(peers)
 }
 
 fn read_peers(dir: &Path) -> Result<Option<PeerIncarnations>, DiskError> {
     let path = dir.join(PEERS);
-    let Some(bytes) = small_files::read(&path).map_err(io_error("read", dir))? else {
+    let Some(bytes) = small_files::read_if_exists(&path).map_err(io_error("read", dir))? else {
         return Ok(None);
     };
     let is_whole = |(check, rest): &(&[u8; 8], &[u8])| {
@@ -122,7 +122,7 @@ fn io_error(doing: &'static str, dir: &Path) -> impl FnOnce(io::Error) -> DiskEr
 }
 
 /// Like [`save_peers`], in a file that also names its own directory.
-pub(crate) fn save_with_own(
+pub(crate) fn save_peers_with_self(
     dir: &Path,
     own: LogIdentity,
     peers: &PeerIncarnations,
@@ -139,7 +139,7 @@ pub(crate) fn save_peers(dir: &Path, peers: &PeerIncarnations) -> io::Result<()>
         rest.put_u64_le(node.get());
         rest.put_u64_le(incarnation.get());
     }
-    small_files::replace(dir, PEERS, &with_checksum(&rest))
+    small_files::replace_durably(dir, PEERS, &with_checksum(&rest))
 }
 
 fn with_checksum(rest: &[u8]) -> Vec<u8> {
@@ -147,15 +147,15 @@ fn with_checksum(rest: &[u8]) -> Vec<u8> {
 }
 
 /// Stores `shared` as the latest known configuration.
-pub(crate) fn save(dir: &Path, shared: &SharedConfig) {
+pub(crate) fn save_config(dir: &Path, shared: &SharedConfig) {
     let unfinished = dir.join(UNFINISHED);
     let stored = create_private_folder(dir)
-        .and_then(|()| small_files::create(&unfinished))
+        .and_then(|()| small_files::create_private(&unfinished))
         .and_then(|mut file| file.write_all(&with_checksum(&shared.encode())))
         // Readers of the token key find the servers by this file. `--root` tells those who cannot.
         .map(|()| {
             drop(token_key::share_with_readers(
-                &token_key::in_data(dir),
+                &token_key::path_in_data_dir(dir),
                 &unfinished,
             ))
         })
@@ -168,20 +168,23 @@ pub(crate) fn save(dir: &Path, shared: &SharedConfig) {
 /// Stores the configuration, and returns a task that stores each new one until the server stops.
 /// An operator's command on the same machine may need the file as soon as the server says that it
 /// runs. The task shares the node's thread, so it leaves the writing to another one.
-pub(crate) fn keep(dir: PathBuf, mut published: PublishedConfig) -> impl Future<Output = ()> {
-    save(&dir, published.now().shared());
+pub(crate) fn persist_configs(
+    dir: PathBuf,
+    mut published: PublishedConfig,
+) -> impl Future<Output = ()> {
+    save_config(&dir, published.current().shared());
     async move {
         while published.changed().await {
-            let (dir, config) = (dir.clone(), published.now());
+            let (dir, config) = (dir.clone(), published.current());
             // This fails only after a panic, which is reported.
-            drop(run_blocking(move || save(&dir, config.shared())).await);
+            drop(run_blocking(move || save_config(&dir, config.shared())).await);
         }
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{NAME, PEERS, load, read_peers, save, save_peers};
+    use super::{NAME, PEERS, load, read_peers, save_config, save_peers};
     use std::collections::BTreeMap;
     use tenure_core::base::ids::{ClusterId, Incarnation, NodeId, Slot};
     use tenure_core::base::time::ClusterTime;
@@ -196,7 +199,7 @@ mod tests {
     }
 
     fn later(shared: &SharedConfig) -> SharedConfig {
-        let expect = shared.mark().change;
+        let expect = shared.version().change;
         let policy = Change::Policy(Policy::default());
         let next = shared.apply(Slot::new(9), ClusterTime::ZERO, "", expect, &policy);
         next.expect("it fits")
@@ -207,16 +210,16 @@ mod tests {
         let folder = tempfile::tempdir().expect("there is room");
         let begun = genesis(1);
         assert_eq!(load(folder.path(), &begun), None);
-        save(folder.path(), &begun);
+        save_config(folder.path(), &begun);
         assert_eq!(load(folder.path(), &begun), None, "nothing newer");
-        save(folder.path(), &later(&begun));
+        save_config(folder.path(), &later(&begun));
         assert_eq!(load(folder.path(), &begun), Some(later(&begun)));
     }
 
     #[test]
     fn what_is_damaged_or_of_another_cluster_is_not_believed() {
         let folder = tempfile::tempdir().expect("there is room");
-        save(folder.path(), &later(&genesis(2)));
+        save_config(folder.path(), &later(&genesis(2)));
         assert_eq!(load(folder.path(), &genesis(1)), None);
         let file = folder.path().join(NAME);
         let mut bytes = std::fs::read(&file).expect("it is there");

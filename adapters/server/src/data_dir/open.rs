@@ -26,7 +26,7 @@ type OpenedDataDir = (
 );
 
 /// Opens the data directory, which must belong to this owner.
-pub(crate) fn open(
+pub(crate) fn open_data_dir(
     dir: &Path,
     owner: DirectoryOwner,
     seed: Seed,
@@ -36,19 +36,19 @@ pub(crate) fn open(
         ..DiskOptions::default()
     };
     let mut opening = DiskOpener::begin(dir, owner, options)?;
-    let newest = opening.newest().map(tracing::field::display);
+    let newest = opening.newest_snapshot().map(tracing::field::display);
     tracing::info!(newest, "the data directory is being opened");
     check_has_log_end(dir, &opening)?;
     // Version 0.1 makes neither file at its first start, and this one makes `peers` first.
-    let has_peers = opening.knows_log_end();
+    let has_peers = opening.has_log_end();
     members_file::open_peers(dir, opening.superblock().identity, has_peers)?;
-    if !opening.knows_log_end() && opening.superblock().promised > Ballot::ZERO {
+    if !opening.has_log_end() && opening.superblock().promised > Ballot::ZERO {
         tracing::warn!(
             "the file log-end is missing, as in data of version 0.1: this start can't check whether the log has lost its end"
         );
     }
-    let restored = opening.beside_log(|opening| {
-        let restored = restore(opening, seed, form_of(opening.superblock()))?;
+    let restored = opening.restore_during_log_scan(|opening| {
+        let restored = restore_snapshot(opening, seed, state_scope_of(opening.superblock()))?;
         if let Some(RestoredSnapshot { id, .. }) = &restored {
             tracing::info!(%id, "the newest snapshot is being restored");
         }
@@ -56,17 +56,18 @@ pub(crate) fn open(
     })?;
     let (disk, keeper, recovered) = opening.finish()?;
     tracing::info!(decided = %recovered.decided, bytes = recovered.bytes, "the log is being checked");
-    permissions::close_to_others(dir);
+    permissions::restrict_to_owner(dir);
     Ok((disk, keeper, recovered, restored))
 }
 
 /// Reads the whole state from a data directory that was opened for reading. A quorum-only server
 /// keeps no locks in memory, but its disk has them all.
-pub(crate) fn read(
+pub(crate) fn read_full_state(
     mut opening: DiskOpener,
     seed: Seed,
 ) -> Result<(StoredLog, RecoveredState, Option<RestoredSnapshot>), DiskError> {
-    let restored = opening.beside_log(|opening| restore(opening, seed, StateScope::Full))?;
+    let restored = opening
+        .restore_during_log_scan(|opening| restore_snapshot(opening, seed, StateScope::Full))?;
     let (log, recovered) = opening.finish_reading()?;
     Ok((log, recovered, restored))
 }
@@ -84,7 +85,7 @@ pub fn check_data(dir: &Path) -> Result<bool, StartError> {
     };
     first_start::check_not_superseded(dir)?;
     let has_log_end = check_has_log_end(dir, &opening);
-    members_file::load_peers(dir, opening.superblock().identity, opening.knows_log_end())?;
+    members_file::load_peers(dir, opening.superblock().identity, opening.has_log_end())?;
     opening.read_snapshot(|_| Ok(()))?;
     opening.finish_reading()?.0.check_end().and(has_log_end)?;
     Ok(true)
@@ -94,42 +95,42 @@ pub fn check_data(dir: &Path) -> Result<bool, StartError> {
 /// damaged file is unknown too, so [`StoredLog::check_end`] comes first.
 pub(crate) fn check_has_log_end(dir: &Path, opening: &DiskOpener) -> Result<(), DiskError> {
     let stored = opening.superblock();
-    if !opening.knows_log_end() && stored.level.is_stored() && stored.promised > Ballot::ZERO {
+    if !opening.has_log_end() && stored.level.needs_storing() && stored.promised > Ballot::ZERO {
         return Err(DiskError::FileMissing(dir.join("log-end")));
     }
     Ok(())
 }
 
-fn restore(
+fn restore_snapshot(
     opening: &mut DiskOpener,
     seed: Seed,
     form: StateScope,
 ) -> Result<Option<RestoredSnapshot>, DiskError> {
-    let Some(id) = opening.newest() else {
+    let Some(id) = opening.newest_snapshot() else {
         return Ok(None);
     };
-    let mut restore = SnapshotRestorer::new(id, Limits::default(), seed).in_form(form);
+    let mut restore = SnapshotRestorer::new(id, Limits::default(), seed).with_scope(form);
     let mut progress = Progress::of_bytes("Loading the snapshot", None);
     let take = |chunk: &[u8]| {
         progress.add(chunk.len());
-        restore.chunk(chunk).map_err(|error| error.to_string())
+        restore.read_chunk(chunk).map_err(|error| error.to_string())
     };
     let chunks = opening.read_snapshot(take)?;
     let machine = restore.finish();
-    let machine = machine.map_err(|error| opening.refuse(error.to_string()))?;
+    let machine = machine.map_err(|error| opening.snapshot_error(error.to_string()))?;
     Ok(Some(RestoredSnapshot {
         id,
         chunks,
         machine,
-        older: opening.older(),
+        older: opening.older_snapshot(),
     }))
 }
 
 /// The part of the state that this server keeps in the epoch of its superblock.
-fn form_of(superblock: &Superblock) -> StateScope {
+fn state_scope_of(superblock: &Superblock) -> StateScope {
     let membership = superblock.membership.clone();
     // An unreadable configuration is reported later, when the first configuration itself is needed.
     let genesis = || SharedConfig::parse(&superblock.config).map(|genesis| genesis.membership());
     let membership = membership.map_or_else(genesis, Ok).unwrap_or_default();
-    StateScope::of(&membership, superblock.identity.node)
+    StateScope::for_node(&membership, superblock.identity.node)
 }

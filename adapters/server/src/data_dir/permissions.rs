@@ -14,27 +14,27 @@ use std::path::Path;
 const OTHERS: u32 = 0o077;
 
 /// Takes the rights of other accounts from the server's own files and folders in `dir`.
-pub(crate) fn close_to_others(dir: &Path) {
+pub(crate) fn restrict_to_owner(dir: &Path) {
     for name in tenure_disk::NAMES.iter().chain(&members_file::NAMES) {
         let path = dir.join(name);
-        if let Err(error) = close_with_content(&path) {
+        if let Err(error) = restrict_with_content(&path) {
             let path = path.display();
             tracing::warn!(%error, "other accounts can't be denied access to {path}: make the user that runs the server its owner");
         }
     }
 }
 
-fn close_with_content(path: &Path) -> io::Result<()> {
-    close(path)?;
+fn restrict_with_content(path: &Path) -> io::Result<()> {
+    restrict_path(path)?;
     if path.is_dir() {
         for entry in fs::read_dir(path)? {
-            close(&entry?.path())?;
+            restrict_path(&entry?.path())?;
         }
     }
     Ok(())
 }
 
-fn close(path: &Path) -> io::Result<()> {
+fn restrict_path(path: &Path) -> io::Result<()> {
     let mode = match fs::metadata(path) {
         // The next segment may get its name at this moment.
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),

@@ -7,19 +7,19 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tenure_core::base::ids::ClusterId;
 use tenure_host::Status;
-use tenure_http::client::{HttpRequest, ask_there};
+use tenure_http::client::{HttpRequest, send_to_address};
 use tenure_rt::net::{Dialer, resolve_all};
 use tenure_rt::sync::watch;
-use tenure_rt::tls::is_foreign;
+use tenure_rt::tls::is_other_cluster;
 use tenure_rt::{clock, spawn};
 use tenure_tcp::DiscoveryHandle;
 
 /// The file that says which cluster replaces that of the data directory.
 const SUPERSEDED: &str = "superseded";
 /// How long a name may take to resolve. The system waits 5 s for a name server that is down.
-const RESOLVE_PATIENCE: Duration = Duration::from_secs(7);
+const RESOLVE_TIMEOUT: Duration = Duration::from_secs(7);
 /// How long a server may take to name its cluster.
-const ANSWER_PATIENCE: Duration = Duration::from_secs(2);
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Why a server does not use its data directory.
 #[derive(Debug, thiserror::Error)]
@@ -55,7 +55,8 @@ pub enum OtherClusterError {
 
 /// Records that the cluster `by` replaces that of `dir`, so that no restart serves its data.
 pub(crate) fn mark_superseded(dir: &Path, by: ClusterId) {
-    if let Err(error) = small_files::replace(dir, SUPERSEDED, format!("{by}\n").as_bytes()) {
+    if let Err(error) = small_files::replace_durably(dir, SUPERSEDED, format!("{by}\n").as_bytes())
+    {
         tracing::error!(%error, "the file `{SUPERSEDED}` can't be written: do not start this server again");
     }
 }
@@ -91,13 +92,13 @@ pub(super) async fn check_invitation(
     dialer: &Dialer,
 ) -> Result<(), OtherClusterError> {
     let names = how.addresses.iter().filter(|_| how.proof.is_some());
-    let asked = names.map(|name| (name, spawn(clusters_at(dialer.clone(), name.clone()))));
+    let asked = names.map(|name| (name, spawn(probe_clusters(dialer.clone(), name.clone()))));
     let mut answers = Vec::new();
     for (name, asked) in asked.collect::<Vec<_>>() {
         let found = asked.await.unwrap_or_default();
         answers.extend(found.into_iter().map(|found| (name.clone(), found)));
     }
-    match conflict(own, answers) {
+    match find_conflict(own, answers) {
         None => Ok(()),
         Some((address, ClusterProbe::OtherKey)) => {
             Err(OtherClusterError::OtherKey(dir.into(), address))
@@ -117,7 +118,7 @@ pub(super) async fn check_invitation(
 
 /// The answer that forbids the start, if any. An address that has gone to another cluster does no harm
 /// while another one leads to the `own` cluster.
-fn conflict(
+fn find_conflict(
     own: ClusterId,
     mut answers: Vec<(String, ClusterProbe)>,
 ) -> Option<(String, ClusterProbe)> {
@@ -138,7 +139,7 @@ pub(crate) async fn watch_for_successor(
     status: watch::Receiver<Status>,
 ) {
     while status.has_changed().is_ok() {
-        let answers = clusters_at(dialer.clone(), name.clone()).await;
+        let answers = probe_clusters(dialer.clone(), name.clone()).await;
         for found in &answers {
             if let ClusterProbe::Cluster(cluster) = found {
                 finder.on_cluster_found(*cluster).await;
@@ -147,25 +148,25 @@ pub(crate) async fn watch_for_successor(
         if !answers.is_empty() {
             return;
         }
-        clock::sleep(ANSWER_PATIENCE).await;
+        clock::sleep(ANSWER_TIMEOUT).await;
     }
 }
 
 /// Asks all addresses of a name at once.
-async fn clusters_at(dialer: Dialer, name: String) -> Vec<ClusterProbe> {
-    let addresses = clock::timeout(RESOLVE_PATIENCE, resolve_all(&name)).await;
+async fn probe_clusters(dialer: Dialer, name: String) -> Vec<ClusterProbe> {
+    let addresses = clock::timeout(RESOLVE_TIMEOUT, resolve_all(&name)).await;
     let addresses = addresses.and_then(Result::ok).unwrap_or_default();
     let asked = addresses.into_iter().map(|address| {
         let (dialer, name) = (dialer.clone(), name.clone());
         spawn(async move {
             let ask = HttpRequest::get("/v1/cluster");
-            let answer = ask_there(&dialer, (address, &name), &ask);
-            match clock::timeout(ANSWER_PATIENCE, answer).await? {
+            let answer = send_to_address(&dialer, (address, &name), &ask);
+            match clock::timeout(ANSWER_TIMEOUT, answer).await? {
                 Ok((_, body)) => {
                     let id = u128::from_str_radix(body["cluster"].as_str()?, 16).ok()?;
                     Some(ClusterProbe::Cluster(ClusterId(id.to_be_bytes())))
                 }
-                Err(error) => is_foreign(&error).then_some(ClusterProbe::OtherKey),
+                Err(error) => is_other_cluster(&error).then_some(ClusterProbe::OtherKey),
             }
         })
     });
@@ -178,7 +179,7 @@ async fn clusters_at(dialer: Dialer, name: String) -> Vec<ClusterProbe> {
 
 #[cfg(test)]
 mod tests {
-    use super::{ClusterProbe, conflict};
+    use super::{ClusterProbe, find_conflict};
     use tenure_core::base::ids::ClusterId;
 
     #[test]
@@ -195,7 +196,7 @@ mod tests {
         ];
         for (answers, expected) in cases {
             let named = answers.iter().map(|found| (String::new(), *found));
-            let found = conflict(id, named.collect()).map(|(_, found)| found);
+            let found = find_conflict(id, named.collect()).map(|(_, found)| found);
             assert_eq!(found, expected, "{answers:?}");
         }
     }

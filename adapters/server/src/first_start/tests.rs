@@ -1,4 +1,4 @@
-use super::{BootstrapListeners, owner};
+use super::{BootstrapListeners, determine_owner};
 use crate::server::StartError;
 use crate::settings::Settings;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -25,7 +25,7 @@ fn begin(settings: &Settings) -> Result<DirectoryOwner, StartError> {
             for_clients: &clients.expect("a port is free"),
             waits: &watch::channel(String::new()).0,
         };
-        owner(settings, lobby).await
+        determine_owner(settings, lobby).await
     });
     begun.expect("there is a runtime")
 }

@@ -48,7 +48,7 @@ impl ServerState {
     }
 
     /// Why the server is not ready, as `/readyz` defines it. None if it is ready.
-    pub(super) fn unready(&self) -> Option<&str> {
+    pub(super) fn unready_reason(&self) -> Option<&str> {
         match (&self.checked, self.stage) {
             (Some(checked), _) => checked.as_ref().err().map(String::as_str),
             (None, Stage::Starts | Stage::Founds) => Some("this server starts"),
@@ -65,17 +65,17 @@ pub struct Reporter(watch::Sender<ServerState>);
 
 impl Reporter {
     /// The server starts, also within a process in which it has run before.
-    pub fn starts(&self) {
-        self.enter(Stage::Starts, None);
+    pub fn on_starting(&self) {
+        self.enter_stage(Stage::Starts, None);
     }
 
     /// The server reads its data directory.
-    pub(crate) fn reads(&self) {
-        self.enter(Stage::Reads, None);
+    pub(crate) fn on_reading_data(&self) {
+        self.enter_stage(Stage::Reads, None);
     }
 
     /// The server has read its data directory, which has stored the number of this start.
-    pub(crate) fn opened(&self, config: &Config, disk: &Disk, boot: Boot) {
+    pub(crate) fn on_data_opened(&self, config: &Config, disk: &Disk, boot: Boot) {
         let incarnation = disk.superblock().map(|block| block.identity.incarnation);
         self.update(|state| {
             state.config = Some(Arc::new(config.clone()));
@@ -84,31 +84,34 @@ impl Reporter {
     }
 
     /// The server has opened its data, and listens.
-    pub(crate) fn runs(&self) {
-        self.enter(Stage::Runs, None);
+    pub(crate) fn on_listening(&self) {
+        self.enter_stage(Stage::Runs, None);
     }
 
     /// Several servers run below this process. They are ready, or not for this reason.
-    pub fn supervises(&self, ready: Result<(), String>) {
-        self.enter(Stage::Runs, Some(ready));
+    pub fn on_supervising(&self, ready: Result<(), String>) {
+        self.enter_stage(Stage::Runs, Some(ready));
     }
 
     /// The server ends.
-    pub fn stops(&self) {
-        self.enter(Stage::Stops, None);
+    pub fn on_stopping(&self) {
+        self.enter_stage(Stage::Stops, None);
     }
 
     /// Reports for which members of a new cluster the server `waits`, until this is dropped.
-    pub(crate) async fn founds(&self, mut waits: watch::Receiver<String>) -> Infallible {
+    pub(crate) async fn report_bootstrap_waits(
+        &self,
+        mut waits: watch::Receiver<String>,
+    ) -> Infallible {
         while waits.changed().await.is_ok() {
             let why = waits.borrow_and_update().clone();
-            self.enter(Stage::Founds, Some(Err(why)));
+            self.enter_stage(Stage::Founds, Some(Err(why)));
         }
         std::future::pending().await
     }
 
     /// Takes the checks of readiness. None if no program is told, so that the checks cost nothing.
-    pub(crate) fn on_readiness(&self) -> Option<OnReadiness> {
+    pub(crate) fn readiness_callback(&self) -> Option<OnReadiness> {
         let reporter = self.clone();
         let report = move |ready, config| {
             // The checks begin while the start may still fail.
@@ -125,7 +128,7 @@ impl Reporter {
         self.0.subscribe()
     }
 
-    fn enter(&self, stage: Stage, checked: Option<Result<(), String>>) {
+    fn enter_stage(&self, stage: Stage, checked: Option<Result<(), String>>) {
         self.update(|state| (state.stage, state.checked) = (stage, checked));
     }
 

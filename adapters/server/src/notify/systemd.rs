@@ -28,12 +28,12 @@ pub(super) struct SystemdSocket {
 
 impl SystemdSocket {
     /// The socket that the environment names, if there is one. A server runs without it, too.
-    pub(super) fn of_environment() -> Option<Self> {
+    pub(super) fn from_env() -> Option<Self> {
         let name = std::env::var_os(NOTIFY_SOCKET).filter(|name| !name.is_empty())?;
-        Self::at(&name).inspect_err(warn).ok()
+        Self::from_name(&name).inspect_err(warn_notify_failed).ok()
     }
 
-    fn at(name: &OsStr) -> io::Result<Self> {
+    fn from_name(name: &OsStr) -> io::Result<Self> {
         let address = match name.as_bytes() {
             [b'@', name @ ..] => SocketAddr::from_abstract_name(name)?,
             [b'/', ..] => SocketAddr::from_pathname(name)?,
@@ -45,19 +45,21 @@ impl SystemdSocket {
     }
 
     /// Sends each state, until the server stops.
-    pub(super) async fn follow(self, mut states: watch::Receiver<ServerState>) {
+    pub(super) async fn send_states(self, mut states: watch::Receiver<ServerState>) {
         let (mut has_started, mut has_failed) = (false, false);
         let mut delivered = String::new();
         loop {
             let state = states.borrow_and_update().clone();
-            let text = message(&state, has_started);
+            let text = format_datagram(&state, has_started);
             if !has_started || text != delivered {
                 match self.socket.send_to_addr(text.as_bytes(), &self.address) {
                     Ok(_) => {
                         has_started |= is_started(state.stage());
-                        delivered = message(&state, has_started);
+                        delivered = format_datagram(&state, has_started);
                     }
-                    Err(error) if !std::mem::replace(&mut has_failed, true) => warn(&error),
+                    Err(error) if !std::mem::replace(&mut has_failed, true) => {
+                        warn_notify_failed(&error)
+                    }
                     Err(_) => {}
                 }
             }
@@ -71,7 +73,7 @@ impl SystemdSocket {
     }
 }
 
-fn warn(error: &io::Error) {
+fn warn_notify_failed(error: &io::Error) {
     tracing::warn!(%error, "systemd can't be notified at {NOTIFY_SOCKET}");
 }
 
@@ -80,14 +82,14 @@ const fn is_started(stage: Stage) -> bool {
 }
 
 /// The datagram for a state. `has_started` is whether systemd has got `READY=1`.
-fn message(state: &ServerState, has_started: bool) -> String {
+fn format_datagram(state: &ServerState, has_started: bool) -> String {
     let first = match state.stage() {
         Stage::Stops => "STOPPING=1\n".to_owned(),
         _ if has_started => String::new(),
         stage if is_started(stage) => "READY=1\n".to_owned(),
         _ => format!("EXTEND_TIMEOUT_USEC={}\n", MORE_TIME.as_micros()),
     };
-    match state.unready() {
+    match state.unready_reason() {
         // A line end would begin another assignment.
         Some(why) => format!("{first}STATUS=not ready: {}\n", why.replace('\n', " ")),
         None => format!("{first}STATUS=ready\n"),

@@ -40,7 +40,7 @@ impl WebhookPoster {
     pub(super) fn new(webhook: &Webhook, member: Member) -> Result<Self, WebhookError> {
         Ok(Self {
             endpoint: Endpoint::open(webhook)?,
-            every: webhook.every(),
+            every: webhook.interval(),
             member,
             sequence: 0,
             outcomes: WebhookOutcomes::new(webhook.url().address().to_string()),
@@ -48,15 +48,15 @@ impl WebhookPoster {
     }
 
     /// Posts each state, until the server stops.
-    pub(super) async fn follow(mut self, mut states: watch::Receiver<ServerState>) {
+    pub(super) async fn post_states(mut self, mut states: watch::Receiver<ServerState>) {
         let (member, every) = (self.member.clone(), self.every);
-        let body_of = |state: &ServerState| WebhookBody::of(state, &member, every);
+        let body_of = |state: &ServerState| WebhookBody::from_state(state, &member, every);
         loop {
             let state = states.borrow_and_update().clone();
             let body = body_of(&state);
             if state.stage() == Stage::Stops {
                 if let Some(body) = &body {
-                    self.deliver(body, LAST_ATTEMPTS).await;
+                    self.post_with_retries(body, LAST_ATTEMPTS).await;
                 }
                 return;
             }
@@ -66,29 +66,29 @@ impl WebhookPoster {
                 is_open = async { states.wait_for(is_news).await.is_ok() } => if !is_open {
                     return;
                 },
-                () = self.repeat(body.as_ref()) => {}
+                () = self.post_periodically(body.as_ref()) => {}
             }
         }
     }
 
     /// Posts one state again and again. A server that does not know its cluster yet posts nothing.
-    async fn repeat(&mut self, body: Option<&WebhookBody>) {
+    async fn post_periodically(&mut self, body: Option<&WebhookBody>) {
         let Some(body) = body else {
             return std::future::pending().await;
         };
         loop {
-            self.deliver(body, u32::MAX).await;
+            self.post_with_retries(body, u32::MAX).await;
             clock::sleep(self.every).await;
         }
     }
 
     /// Posts until the receiver accepts the message, or the attempts are used up.
-    async fn deliver(&mut self, body: &WebhookBody, attempts: u32) {
+    async fn post_with_retries(&mut self, body: &WebhookBody, attempts: u32) {
         let mut pause = BACKOFF_MIN;
         for left in (0..attempts).rev() {
             self.sequence += 1;
-            let posted = self.endpoint.post(&body.json(self.sequence)).await;
-            self.outcomes.note(&posted);
+            let posted = self.endpoint.post(&body.to_json(self.sequence)).await;
+            self.outcomes.record(&posted);
             if posted.is_ok() || left == 0 {
                 return;
             }

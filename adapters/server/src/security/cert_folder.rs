@@ -9,7 +9,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
 use std::time::Duration;
-use tenure_host::metrics::{VALID, as_gauge, shown_fresh};
+use tenure_host::metrics::{VALID, as_gauge, register_on_scrape};
 use tenure_rt::sync::watch;
 use tenure_rt::tls::{CertError, OperatorCerts};
 use tenure_rt::{clock, select};
@@ -74,8 +74,8 @@ impl CertificateFolder {
             complaint: String::new(),
             warned: Duration::ZERO,
         };
-        std::fs::read_dir(path).map_err(|error| folder.unread("", error))?;
-        folder.look()?;
+        std::fs::read_dir(path).map_err(|error| folder.read_error("", error))?;
+        folder.reload()?;
         let has_lists = folder
             .used
             .get(AUTHORITIES)
@@ -96,26 +96,27 @@ impl CertificateFolder {
 
     /// Uses files that have changed. Each pair is handled separately, so that a wrong certificate
     /// does not prevent a revocation.
-    fn look(&mut self) -> Result<(), CertFileError> {
-        let served = self.look_at([CERTIFICATE, KEY], |folder, [certificate, key]| {
-            folder.given.serve(certificate, key)?;
+    fn reload(&mut self) -> Result<(), CertFileError> {
+        let served = self.reload_pair([CERTIFICATE, KEY], |folder, [certificate, key]| {
+            folder.given.set_server_cert(certificate, key)?;
             folder.warned = Duration::ZERO;
             tracing::info!(folder = %folder.path.display(), "the certificate in tls.crt is in use");
             Ok(())
         });
-        let believed = self.look_at([AUTHORITIES, REVOKED], |folder, [authorities, revoked]| {
-            folder.given.believe(authorities, revoked)
-        });
+        let believed = self
+            .reload_pair([AUTHORITIES, REVOKED], |folder, [authorities, revoked]| {
+                folder.given.trust_client_cas(authorities, revoked)
+            });
         served.and(believed)
     }
 
-    fn look_at(
+    fn reload_pair(
         &mut self,
         names: [&'static str; 2],
         apply: impl FnOnce(&mut Self, &[Vec<u8>; 2]) -> Result<(), CertError>,
     ) -> Result<(), CertFileError> {
         let [first, second] = names;
-        let found = [self.load(first)?, self.load(second)?];
+        let found = [self.read_file(first)?, self.read_file(second)?];
         let used = self.used.get(first);
         if used.map_or(found.iter().all(Vec::is_empty), |used| *used == found) {
             return Ok(());
@@ -124,42 +125,43 @@ impl CertificateFolder {
         // cases the previous content stays in use.
         let mut pairs = used.into_iter().flatten().zip(&found);
         if pairs.any(|(used, found)| !used.is_empty() && found.is_empty()) {
-            return Err(self.wrong(names, CertError::Gone));
+            return Err(self.content_error(names, CertError::Gone));
         }
-        apply(self, &found).map_err(|error| self.wrong(names, error))?;
+        apply(self, &found).map_err(|error| self.content_error(names, error))?;
         self.used.insert(first, found);
         Ok(())
     }
 
     /// Reads a file. A missing file counts as empty.
-    fn load(&self, name: &str) -> Result<Vec<u8>, CertFileError> {
-        let read = small_files::read(&self.path.join(name)).map(Option::unwrap_or_default);
-        read.map_err(|error| self.unread(name, error))
+    fn read_file(&self, name: &str) -> Result<Vec<u8>, CertFileError> {
+        let read =
+            small_files::read_if_exists(&self.path.join(name)).map(Option::unwrap_or_default);
+        read.map_err(|error| self.read_error(name, error))
     }
 
-    fn unread(&self, name: &str, error: io::Error) -> CertFileError {
+    fn read_error(&self, name: &str, error: io::Error) -> CertFileError {
         CertFileError::Read(self.path.join(name), error)
     }
 
-    fn wrong(&self, files: [&'static str; 2], error: CertError) -> CertFileError {
+    fn content_error(&self, files: [&'static str; 2], error: CertError) -> CertFileError {
         CertFileError::Wrong(self.path.clone(), files.join(" and "), error)
     }
 
     /// Checks the files at intervals and on request, until the server stops.
-    pub(crate) async fn follow(mut self) {
+    pub(crate) async fn watch_files(mut self) {
         loop {
-            self.warn();
+            self.warn_if_expiring();
             let is_requested = select! { biased;
                 Ok(()) = self.reloads.changed() => true,
                 () = clock::sleep(self.look_every) => false,
             };
-            let error = self.look().err();
+            let error = self.reload().err();
             let complaint = error.map_or_else(String::new, |error| error.to_string());
             if complaint.is_empty() && is_requested {
                 tracing::info!(folder = %self.path.display(), "the certificates were read again");
             }
             if !complaint.is_empty() && (is_requested || complaint != self.complaint) {
-                let until = self.served_until();
+                let until = self.expiry_hint();
                 tracing::error!("{complaint}; the previous certificates stay in use{until}");
             }
             self.complaint = complaint;
@@ -167,16 +169,16 @@ impl CertificateFolder {
     }
 
     /// The end of a message that says how much time an operator has to mend the files.
-    fn served_until(&self) -> String {
-        self.given.ends().map_or_else(String::new, |ends| {
+    fn expiry_hint(&self) -> String {
+        self.given.expires_at().map_or_else(String::new, |ends| {
             let days = ends.saturating_sub(clock::since_1970()).as_secs() / 86_400;
             format!(", and the server's certificate expires in {days} days")
         })
     }
 
     /// Logs that the certificate expires soon, or has expired.
-    fn warn(&mut self) {
-        let Some(left) = self.given.ends_soon() else {
+    fn warn_if_expiring(&mut self) {
+        let Some(left) = self.given.time_left_if_expiring() else {
             return;
         };
         let now = clock::since_1970();
@@ -194,12 +196,11 @@ impl CertificateFolder {
     }
 }
 
-/// Registers the metric that says when the server's certificate expires.
-pub(crate) fn show_end(registry: &Registry, given: OperatorCerts) {
+pub(crate) fn register_expiry_metric(registry: &Registry, given: OperatorCerts) {
     let help = "Unix time at which the certificate in tls.crt ends; 0 without one.";
     let end = IntGauge::new("tenure_certificate_end_seconds", help).expect(VALID);
-    shown_fresh(registry, vec![Box::new(end.clone())], move || {
-        end.set(as_gauge(given.ends().unwrap_or_default().as_secs()));
+    register_on_scrape(registry, vec![Box::new(end.clone())], move || {
+        end.set(as_gauge(given.expires_at().unwrap_or_default().as_secs()));
     });
 }
 
@@ -241,16 +242,16 @@ QDT0RkGfy1M71HzoAiA8mYQj0z2NkbL2rJhgbCC/ccjevOzthQ+3kSbQjsg15g==
         ));
         let mut read = CertificateFolder::open(folder.path(), &given, Duration::MAX)
             .expect("nothing is wrong");
-        assert_eq!(given.ends(), None);
+        assert_eq!(given.expires_at(), None);
         std::fs::write(folder.path().join("tls.crt"), "nothing").expect("there is room");
-        let error = read.look().expect_err("it is no certificate").to_string();
+        let error = read.reload().expect_err("it is no certificate").to_string();
         assert!(error.starts_with("tls.crt and tls.key in "), "{error}");
         std::fs::create_dir(folder.path().join("tls.key")).expect("there is room");
-        assert!(matches!(read.look(), Err(CertFileError::Read { .. })));
+        assert!(matches!(read.reload(), Err(CertFileError::Read { .. })));
     }
 
     /// A certificate and its key, which expires on the first day of this year.
-    fn pair(year: i32) -> [String; 2] {
+    fn cert_and_key(year: i32) -> [String; 2] {
         let key = KeyPair::generate().expect("there are random numbers");
         let mut params = CertificateParams::default();
         params.not_after = date_time_ymd(year, 1, 1);
@@ -260,16 +261,21 @@ QDT0RkGfy1M71HzoAiA8mYQj0z2NkbL2rJhgbCC/ccjevOzthQ+3kSbQjsg15g==
 
     /// Both ends of a connection to a server with these certificates.
     async fn connect(given: &OperatorCerts) -> [Stream; 2] {
-        let authorities = Authorities::of(&Secrets::new([7; 32])).expect("the key is good");
-        let server = LocalCertificate::server(&authorities, Vec::new()).expect("the key is good");
+        let authorities =
+            Authorities::from_secrets(&Secrets::new([7; 32])).expect("the key is good");
+        let server =
+            LocalCertificate::for_server(&authorities, Vec::new()).expect("the key is good");
         let any = ([127, 0, 0, 1], 0).into();
         let listener = Listener::bind(any).await.expect("a port is free");
         let listener = listener.with_tls(Some(TlsAcceptor::new(&server, given, Port::Http)));
         let address = listener.local_addr().expect("it listens");
-        let dialer = Dialer::with(Connector::new(authorities.id(), None), OnLoopback::Tls);
+        let dialer = Dialer::with(
+            Connector::new(authorities.signing_id(), None),
+            OnLoopback::Tls,
+        );
         let dialed = spawn(async move { dialer.connect(address).await });
         let (incoming, _) = listener.accept().await;
-        let taken = incoming.greet().await.expect("it is let in");
+        let taken = incoming.handshake().await.expect("it is let in");
         let dialed = dialed.await.expect("it ends");
         [dialed.expect("it is let in"), taken]
     }
@@ -286,15 +292,15 @@ QDT0RkGfy1M71HzoAiA8mYQj0z2NkbL2rJhgbCC/ccjevOzthQ+3kSbQjsg15g==
         block_on(async {
             let [mut client, mut server] = connect(&given).await;
             for year in 2100..2200 {
-                let (before, [certificate, key]) = (given.ends(), pair(year));
+                let (before, [certificate, key]) = (given.expires_at(), cert_and_key(year));
                 write("tls.crt", &certificate);
                 write("client-ca.crt", &certificate);
-                assert!(read.look().is_err(), "its key is to come");
-                assert_eq!(given.ends(), before);
+                assert!(read.reload().is_err(), "its key is to come");
+                assert_eq!(given.expires_at(), before);
                 assert_eq!(read.used["client-ca.crt"][0], certificate.as_bytes());
                 write("tls.key", &key);
-                read.look().expect("they match");
-                assert!(given.ends() > before, "the new one is served");
+                read.reload().expect("they match");
+                assert!(given.expires_at() > before, "the new one is served");
                 let mut said = BytesMut::from("still here");
                 client.write_all(&mut said).await.expect("it lasts");
                 let mut heard = BytesMut::new();
@@ -310,14 +316,14 @@ QDT0RkGfy1M71HzoAiA8mYQj0z2NkbL2rJhgbCC/ccjevOzthQ+3kSbQjsg15g==
         let given = OperatorCerts::default();
         let read = CertificateFolder::open(folder.path(), &given, Duration::from_hours(24));
         let read = read.expect("it is empty");
-        let [certificate, key] = pair(2100);
+        let [certificate, key] = cert_and_key(2100);
         std::fs::write(folder.path().join("tls.crt"), certificate).expect("there is room");
         std::fs::write(folder.path().join("tls.key"), key).expect("there is room");
         let served = block_on(async {
-            drop(spawn(read.follow()));
+            drop(spawn(read.watch_files()));
             super::reload_certificates();
             let served = async {
-                while given.ends().is_none() {
+                while given.expires_at().is_none() {
                     tenure_rt::yield_now().await;
                 }
             };
@@ -332,17 +338,17 @@ QDT0RkGfy1M71HzoAiA8mYQj0z2NkbL2rJhgbCC/ccjevOzthQ+3kSbQjsg15g==
         let given = OperatorCerts::default();
         let mut read =
             CertificateFolder::open(folder.path(), &given, Duration::MAX).expect("it is empty");
-        read.warn();
+        read.warn_if_expiring();
         // The first of these certificates has ended, and the other one has not.
         for (year, is_logged) in [(2000, true), (2100, false)] {
-            let [certificate, key] = pair(year);
+            let [certificate, key] = cert_and_key(year);
             std::fs::write(folder.path().join("tls.crt"), certificate).expect("there is room");
             std::fs::write(folder.path().join("tls.key"), key).expect("there is room");
-            read.look().expect("they match");
-            read.warn();
+            read.reload().expect("they match");
+            read.warn_if_expiring();
             let logged = read.warned;
             assert_eq!(logged > Duration::ZERO, is_logged, "{year}");
-            read.warn();
+            read.warn_if_expiring();
             assert_eq!(read.warned, logged);
         }
     }
@@ -360,11 +366,11 @@ QDT0RkGfy1M71HzoAiA8mYQj0z2NkbL2rJhgbCC/ccjevOzthQ+3kSbQjsg15g==
         };
         write("tls.crt", "nothing");
         write("client-ca.crt", AUTHORITY);
-        assert!(read.look().is_err(), "the first pair is wrong");
+        assert!(read.reload().is_err(), "the first pair is wrong");
         assert_eq!(read.used["client-ca.crt"][0], AUTHORITY.as_bytes());
         std::fs::remove_file(folder.path().join("tls.crt")).expect("it is there");
         write("client-ca.crt", "");
-        let error = read.look().expect_err("it is gone").to_string();
+        let error = read.reload().expect_err("it is gone").to_string();
         assert!(error.contains("client-ca.crt and crl.pem"), "{error}");
         assert_eq!(read.used["client-ca.crt"][0], AUTHORITY.as_bytes());
     }

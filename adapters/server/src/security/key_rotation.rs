@@ -19,7 +19,7 @@ use tenure_rt::sync::{oneshot, watch};
 use tenure_rt::{clock, spawn};
 
 /// How long a server that starts waits for the IDs of the others' token keys.
-const START_PATIENCE: Duration = Duration::from_secs(1);
+const START_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The token keys that this server uses, and everything that depends on them.
 pub(crate) struct KeyRotation {
@@ -70,61 +70,63 @@ impl KeyRotation {
     }
 
     /// Reads the file at intervals, until the server stops.
-    pub(crate) async fn follow(mut self) {
-        while self.look().await.is_ok() {}
+    pub(crate) async fn watch_key_file(mut self) {
+        while self.reload().await.is_ok() {}
     }
 
-    async fn look(&mut self) -> Result<(), Stopped> {
+    async fn reload(&mut self) -> Result<(), Stopped> {
         clock::sleep(self.look_every).await;
         let found = token_key::read(&self.file);
         let before = std::mem::replace(&mut self.found, found.as_ref().ok().cloned());
         let is_settled = before == self.found;
         let complaint = match found {
-            Ok(secrets) if secrets == self.secrets => self.compare().await,
+            Ok(secrets) if secrets == self.secrets => self.compare_with_peers().await,
             // While a file is written in parts, it may have only its first line for a moment, which
             // is valid too.
             Ok(secrets) if !is_settled && self.drops_a_key(&secrets) => String::new(),
-            Ok(secrets) => self.take(secrets).await?,
+            Ok(secrets) => self.switch_secrets(secrets).await?,
             Err(error) => format!("{error}; the previous key stays in use"),
         };
         if !complaint.is_empty() && complaint != self.complaint {
             tracing::warn!("{complaint}");
         }
         self.complaint = complaint;
-        self.count().await
+        self.count_old_key_uses().await
     }
 
     fn drops_a_key(&self, next: &Secrets) -> bool {
-        let is_kept = |one| next.each().any(|kept| kept == one);
-        !self.secrets.each().all(is_kept)
+        let is_kept = |one| next.per_key().any(|kept| kept == one);
+        !self.secrets.per_key().all(is_kept)
     }
 
     /// Uses other secrets, if they have a key in common with the current ones. Returns the problem.
-    async fn take(&mut self, next: Secrets) -> Result<String, Stopped> {
+    async fn switch_secrets(&mut self, next: Secrets) -> Result<String, Stopped> {
         let file = self.file.display();
-        let is_known = |one| self.secrets.each().any(|known| known == one);
-        if !next.each().any(is_known) {
+        let is_known = |one| self.secrets.per_key().any(|known| known == one);
+        if !next.per_key().any(is_known) {
             return Ok(format!(
                 "token key {file} has nothing in common with the key in use, which stays in use until this server restarts. \
                  `tenure token-key --add` changes the key without a restart"
             ));
         }
-        if goes_back(&self.secrets, &next) {
+        if is_earlier_step(&self.secrets, &next) {
             return Ok(format!(
                 "token key {file} is older than the keys in use, which stay in use until this server restarts: \
                  copy the newest file of the other servers here"
             ));
         }
-        if let Err(error) = self.security.replace(&next) {
+        if let Err(error) = self.security.replace_secrets(&next) {
             return Ok(format!("token key {file}: {error}"));
         }
-        let authorities = self.security.authorities();
-        self.sender.rotate(next.clone(), authorities).await?;
+        let authorities = self.security.authority_ids();
+        self.sender
+            .rotate_secrets(next.clone(), authorities)
+            .await?;
         let keyring = self.security.keyring(&next, false);
-        match next.second() {
-            None => tracing::info!(key = keyring.name(), "one token key is used"),
+        match next.second_key_role() {
+            None => tracing::info!(key = keyring.key_ids(), "one token key is used"),
             Some(_) => tracing::info!(
-                keys = keyring.name(),
+                keys = keyring.key_ids(),
                 "two token keys are accepted, and the first one signs"
             ),
         }
@@ -136,17 +138,18 @@ impl KeyRotation {
 
     /// Asks the other servers for the IDs of their keys, until all have the same. Returns the
     /// differences. After a change, the others have one interval to read their files.
-    async fn compare(&mut self) -> String {
+    async fn compare_with_peers(&mut self) -> String {
         if self.is_agreed {
             return String::new();
         }
-        let (config, ours) = (self.config.now(), token_key::id(&self.secrets));
+        let (config, ours) = (self.config.current(), token_key::key_id(&self.secrets));
         let (mut all_sign, mut is_agreed, mut others_keys) = (true, true, Vec::new());
-        for (other, theirs) in ask_others(&config, &self.security.dialer()).await {
-            all_sign &= theirs.as_deref().map(token_key::signer) == Some(token_key::signer(&ours));
+        for (other, theirs) in fetch_peer_key_ids(&config, &self.security.dialer()).await {
+            all_sign &= theirs.as_deref().map(token_key::signing_key_id)
+                == Some(token_key::signing_key_id(&ours));
             is_agreed &= theirs.as_ref() == Some(&ours);
             if let Some(theirs) = theirs.filter(|theirs| *theirs != ours) {
-                let restart = match is_related(&theirs, &ours) {
+                let restart = match has_common_key(&theirs, &ours) {
                     true => "",
                     false => ", and restart that server",
                 };
@@ -166,17 +169,18 @@ impl KeyRotation {
 
     /// Counts the grants and sessions that need the old key. This starts when all servers compute
     /// tokens from the new one, because until then there may be more.
-    async fn count(&mut self) -> Result<(), Stopped> {
+    async fn count_old_key_uses(&mut self) -> Result<(), Stopped> {
         let before = self.told.borrow().older;
-        let is_needed = self.secrets.second() == Some(SecondKeyRole::Old) && before != Some(0);
+        let is_needed =
+            self.secrets.second_key_role() == Some(SecondKeyRole::Old) && before != Some(0);
         if !is_needed || !self.all_sign {
             return Ok(());
         }
         if self.all_sign_since.is_none() && is_up_to_date(&self.sender).await? {
-            self.all_sign_since = Some(self.sender.age(None).await?.now);
+            self.all_sign_since = Some(self.sender.count_older_than(None).await?.now);
         }
         if let Some(since) = self.all_sign_since {
-            let older = self.sender.age(Some(since)).await?.older;
+            let older = self.sender.count_older_than(Some(since)).await?.older;
             self.told.send_modify(|told| told.older = Some(older));
         }
         Ok(())
@@ -185,14 +189,14 @@ impl KeyRotation {
 
 /// Asks the other servers for the IDs of their token keys, all at the same time. An ID is None if the
 /// server does not answer.
-async fn ask_others(config: &Config, dialer: &Dialer) -> Vec<(NodeId, Option<String>)> {
+async fn fetch_peer_key_ids(config: &Config, dialer: &Dialer) -> Vec<(NodeId, Option<String>)> {
     let others = config.members().iter();
     let others = others.filter(|member| member.node != config.me());
     let asked = others.map(|member| {
         let (dialer, http) = (dialer.clone(), member.http.clone());
         let id = spawn(async move {
             let address = resolve(&http).await.ok()?;
-            token_key::id_at(&dialer, address, &http).await
+            token_key::fetch_key_id(&dialer, address, &http).await
         });
         (member.node, id)
     });
@@ -205,7 +209,7 @@ async fn ask_others(config: &Config, dialer: &Dialer) -> Vec<(NodeId, Option<Str
 }
 
 /// Whether servers with these IDs of token keys have a key in common.
-fn is_related(theirs: &str, ours: &str) -> bool {
+fn has_common_key(theirs: &str, ours: &str) -> bool {
     let is_ours = |id| ours.split('+').any(|our| our == id);
     theirs.split('+').any(is_ours)
 }
@@ -214,17 +218,17 @@ fn is_related(theirs: &str, ours: &str) -> bool {
 /// compute, or they would refuse its own. A server that starts may have an old file, and no other
 /// server would refuse its connection. At least as many servers must differ from it as agree with
 /// it.
-pub(crate) async fn missed_steps(config: &Config, secrets: &Secrets, dialer: &Dialer) -> bool {
-    let asked = clock::timeout(START_PATIENCE, ask_others(config, dialer));
+pub(crate) async fn has_missed_steps(config: &Config, secrets: &Secrets, dialer: &Dialer) -> bool {
+    let asked = clock::timeout(START_TIMEOUT, fetch_peer_key_ids(config, dialer));
     let theirs = asked.await.unwrap_or_default().into_iter();
-    is_outvoted(&token_key::id(secrets), theirs.filter_map(|(_, id)| id))
+    is_outvoted(&token_key::key_id(secrets), theirs.filter_map(|(_, id)| id))
 }
 
 fn is_outvoted(ours: &str, theirs: impl Iterator<Item = String>) -> bool {
     let (mut agree, mut differ) = (1, 0);
-    for theirs in theirs.filter(|theirs| is_related(theirs, ours)) {
-        let is_understood = is_related(token_key::signer(&theirs), ours)
-            && is_related(token_key::signer(ours), &theirs);
+    for theirs in theirs.filter(|theirs| has_common_key(theirs, ours)) {
+        let is_understood = has_common_key(token_key::signing_key_id(&theirs), ours)
+            && has_common_key(token_key::signing_key_id(ours), &theirs);
         match is_understood {
             true => agree += 1,
             false => differ += 1,
@@ -235,11 +239,11 @@ fn is_outvoted(ours: &str, theirs: impl Iterator<Item = String>) -> bool {
 
 /// Whether `next` is from an earlier step of the rotation than `now`. With it, this server would
 /// refuse tokens that others compute, or accept a key that was dropped.
-fn goes_back(now: &Secrets, next: &Secrets) -> bool {
+fn is_earlier_step(now: &Secrets, next: &Secrets) -> bool {
     let (before, after) = (now.token_key(), next.token_key());
-    let (second, next_second) = (token_key::second_of(now), token_key::second_of(next));
+    let (second, next_second) = (token_key::second_key(now), token_key::second_key(next));
     if before == after {
-        return next.second() == Some(SecondKeyRole::Old) && second != next_second;
+        return next.second_key_role() == Some(SecondKeyRole::Old) && second != next_second;
     }
     second != Some((SecondKeyRole::New, after)) && next_second != Some((SecondKeyRole::Old, before))
 }
@@ -260,7 +264,7 @@ async fn is_up_to_date(sender: &NodeSender) -> Result<bool, Stopped> {
         on_behalf_of: None,
         ask: Query::Config.ask(false),
     };
-    conn.insist(1, request).await;
+    conn.submit(1, request).await;
     let reply = told.await.map_err(|_| Stopped);
     conn.close().await;
     Ok(!matches!(reply?, Reply::Failed(_)))

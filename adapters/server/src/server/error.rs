@@ -68,7 +68,7 @@ pub enum StartError {
     /// The server was to restore a backup, but has no token key.
     #[error(
         "a backup has no token key: create the data directory, and copy the old cluster's key to {0}. If that key is lost, create a new one with `tenure token-key {word}`",
-        word = crate::console::shell_quote::word(.0.display())
+        word = crate::console::shell_quote::quote(.0.display())
     )]
     RestoreKey(PathBuf),
     /// The backup can't be restored.
@@ -99,7 +99,7 @@ pub enum StartError {
     #[error("{0}")]
     Founder(ConfigError),
     /// The data directory is damaged or unreadable.
-    #[error("{}{}", .0, way_back(.0))]
+    #[error("{}{}", .0, recovery_advice(.0))]
     Disk(DiskError),
     /// The data directory contains an invalid configuration.
     #[error("{0}: {1}")]
@@ -116,7 +116,7 @@ pub enum StartError {
 }
 
 /// What an operator can do about `error`, as further sentences.
-fn way_back(error: &DiskError) -> &'static str {
+fn recovery_advice(error: &DiskError) -> &'static str {
     match error {
         DiskError::FileDamaged(path) if path.ends_with(bootstrap_file::NAME) => {
             ". If the cluster is running, replace this server: `tenure member replace`. Otherwise stop all servers, empty \

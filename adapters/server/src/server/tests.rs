@@ -16,7 +16,7 @@ fn a_token_key_that_changes_during_the_start_counts_for_certificates_too() {
     let folder = tempfile::tempdir().expect("there is room");
     let settings = Settings::dev(folder.path(), 7600);
     let (before, after) = ([1; 32], Secrets::new([2; 32]));
-    let found = after.clone().accepting(SecondKeyRole::Old, before);
+    let found = after.clone().with_second_key(SecondKeyRole::Old, before);
     let secure = |secrets| {
         let made = ServerTls::new(secrets, &settings.member, true, OperatorCerts::default());
         made.expect("the keys are good")
@@ -32,7 +32,7 @@ fn a_token_key_that_changes_during_the_start_counts_for_certificates_too() {
             has_tls: true,
             given: OperatorCerts::default(),
         };
-        let secured = listening.secured(Some(secure(&found)), &after, &settings);
+        let secured = listening.with_certificate(Some(secure(&found)), &after, &settings);
         secured.map(|(_, security)| security)
     });
     let security = security.expect("there is a runtime").expect("it starts");

@@ -28,7 +28,7 @@ pub enum ClusterSource {
 
 impl ClusterSource {
     /// The members, if they are listed.
-    pub(crate) fn listed(&self) -> Option<&Config> {
+    pub(crate) fn listed_members(&self) -> Option<&Config> {
         match self {
             Self::Listed(config) | Self::Dev(config) => Some(config),
             Self::Bootstrap(config) => config.as_deref(),
@@ -55,7 +55,7 @@ impl Join {
         // A server that has joined had a key, which may be in another place.
         let has_joined = data.join("superblock").exists();
         let is_plain = !requires_keys && addresses.all(|at| at.is_loopback());
-        !token_key::in_data(data).exists() && (has_joined || is_plain)
+        !token_key::path_in_data_dir(data).exists() && (has_joined || is_plain)
     }
 }
 
@@ -81,8 +81,8 @@ pub enum TokenKey {
 
 impl TokenKey {
     /// The key in a data directory.
-    pub fn own(data: &Path) -> Self {
-        Self::Own(token_key::in_data(data))
+    pub fn in_data_dir(data: &Path) -> Self {
+        Self::Own(token_key::path_in_data_dir(data))
     }
 
     /// The path of the file.

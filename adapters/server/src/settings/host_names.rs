@@ -10,7 +10,7 @@ use tenure_core::base::values::Address;
 /// # Errors
 ///
 /// The text says what is wrong.
-pub fn host_name(text: &str) -> Result<String, String> {
+pub fn parse_host_name(text: &str) -> Result<String, String> {
     let address = Address::parse(&format!("{text}:1"));
     match address.ok().filter(|_| text.is_ascii()) {
         Some(address) => Ok(address.host().trim_end_matches('.').to_owned()),

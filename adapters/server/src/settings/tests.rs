@@ -14,7 +14,10 @@ token_key = "token.key"
 "#;
 
 fn listed(settings: &Settings) -> &Config {
-    settings.origin.listed().expect("the members are listed")
+    settings
+        .origin
+        .listed_members()
+        .expect("the members are listed")
 }
 
 fn error(text: &str) -> String {

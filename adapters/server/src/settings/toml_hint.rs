@@ -1,7 +1,7 @@
 //! Suggests corrections for a configuration file that is not valid TOML.
 
 /// The likely correction, if there is one. `at` is the position of the error.
-pub(super) fn of(message: &str, text: &str, at: usize) -> Option<String> {
+pub(super) fn suggest_correction(message: &str, text: &str, at: usize) -> Option<String> {
     let before = text.get(..at).unwrap_or_default();
     let begins = before.rfind('\n').map_or(0, |end| end + 1);
     let line = text.get(begins..).unwrap_or_default();

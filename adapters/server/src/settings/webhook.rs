@@ -1,10 +1,10 @@
 //! The settings of the webhook, from the table `[notify]` or from flags.
 
-use super::beside;
+use super::resolve_path_field;
 use serde::Deserialize;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
-use tenure_core::base::values::{Address, ParsedDuration, bare};
+use tenure_core::base::values::{Address, ParsedDuration, trim_pasted};
 
 /// The default interval at which an unchanged state is repeated.
 const EVERY: Duration = Duration::from_secs(10);
@@ -60,7 +60,7 @@ impl Webhook {
         self.ca_file.as_deref()
     }
 
-    pub(crate) const fn every(&self) -> Duration {
+    pub(crate) const fn interval(&self) -> Duration {
         self.every
     }
 }
@@ -78,7 +78,7 @@ pub(crate) struct Url {
 
 impl Url {
     fn parse(text: &str) -> Result<Self, String> {
-        let text = bare(text);
+        let text = trim_pasted(text);
         let (scheme, rest) = text.split_once("://").unwrap_or_default();
         let (has_tls, port) = match scheme.to_ascii_lowercase().as_str() {
             "http" => (false, 80),
@@ -135,23 +135,26 @@ pub(super) struct WebhookFile {
 
 impl WebhookFile {
     /// Checks the fields. Relative paths start at `folder`.
-    pub(super) fn check(&self, folder: &Path) -> Result<Webhook, String> {
-        let file = |name, path: Option<&Path>| path.map(|it| beside(folder, name, it)).transpose();
+    pub(super) fn to_webhook(&self, folder: &Path) -> Result<Webhook, String> {
+        let file = |name, path: Option<&Path>| {
+            path.map(|it| resolve_path_field(folder, name, it))
+                .transpose()
+        };
         let webhook = || {
             Webhook::new(
                 &self.url,
                 file("token_file", self.token_file.as_deref())?,
                 file("ca_file", self.ca_file.as_deref())?,
-                self.every.as_deref().map(interval).transpose()?,
+                self.every.as_deref().map(parse_interval).transpose()?,
             )
         };
         webhook().map_err(|why| format!("notify: {why}"))
     }
 }
 
-fn interval(text: &str) -> Result<Duration, String> {
+fn parse_interval(text: &str) -> Result<Duration, String> {
     match ParsedDuration::parse(text) {
-        Ok(span) if span.has_unit() => Ok(Duration::from_millis(span.ms())),
+        Ok(span) if span.has_unit() => Ok(Duration::from_millis(span.as_ms())),
         Ok(_) => Err("`every`: the unit is missing, as in \"10s\"".to_owned()),
         Err(error) => Err(format!("`every`: {error}")),
     }

@@ -1,5 +1,5 @@
 use super::{
-    ACL, KeyParseError, RotationStep, TokenKeyError, load, make, parse, read, text as text_of,
+    ACL, KeyParseError, RotationStep, TokenKeyError, generate, load, parse, read, to_file_text,
 };
 use crate::settings::TokenKey;
 use rustix::fs::{XattrFlags, getxattr, setxattr};
@@ -18,12 +18,12 @@ fn a_key_is_made_once_and_for_its_owner() {
     let path = folder.path().join("token.key");
     let own = TokenKey::Own(path.clone());
     assert!(matches!(load(&own), Err(TokenKeyError::Missing { .. })));
-    let first = make(&path).expect("it is made");
+    let first = generate(&path).expect("it is made");
     assert_eq!(load(&own).expect("it is read"), first);
     assert_ne!(first.token_key(), [0; 32]);
     let mode = path.metadata().expect("it is there").permissions().mode();
     assert_eq!(mode & 0o777, 0o600);
-    assert!(make(&path).is_err(), "a key is never overwritten");
+    assert!(generate(&path).is_err(), "a key is never overwritten");
     assert_eq!(load(&TokenKey::Shared(path)).expect("it is read"), first);
 }
 
@@ -45,11 +45,11 @@ fn a_key_is_read_however_it_was_saved() {
     }
 }
 
-/// The file that [`cut_off`] passes to the process.
+/// The file that [`run_killed_on_write`] passes to the process.
 const PATH: &str = "TENURE_CUT_OFF_KEY";
 
 /// Runs this test in a process that is killed when it writes its first byte to a file.
-fn cut_off(test: &str, path: &Path) {
+fn run_killed_on_write(test: &str, path: &Path) {
     let cut = Command::new("sh")
         .args(["-c", "ulimit -f 0 && exec \"$0\" --exact \"$1\""])
         .arg(std::env::current_exe().expect("a test knows its file"))
@@ -63,13 +63,13 @@ fn cut_off(test: &str, path: &Path) {
 #[test]
 fn a_key_that_is_cut_off_is_made_anew() {
     if let Some(path) = std::env::var_os(PATH) {
-        drop(make(Path::new(&path)));
+        drop(generate(Path::new(&path)));
         return;
     }
     let folder = tempfile::tempdir().expect("there is room");
     let path = folder.path().join("token.key");
-    cut_off("a_key_that_is_cut_off_is_made_anew", &path);
-    let made = make(&path).expect("a later start makes it");
+    run_killed_on_write("a_key_that_is_cut_off_is_made_anew", &path);
+    let made = generate(&path).expect("a later start makes it");
     assert_eq!(read(&path).expect("it is read"), made);
 }
 
@@ -78,21 +78,21 @@ fn a_step_that_is_cut_off_changes_nothing_and_can_be_repeated() {
     let steps = [RotationStep::Add, RotationStep::Swap, RotationStep::Drop];
     if let Some(path) = std::env::var_os(PATH) {
         let path = Path::new(&path);
-        let is_next = |step: &RotationStep| matches!(step.check(path), Ok(Some(_)));
+        let is_next = |step: &RotationStep| matches!(step.check_is_next(path), Ok(Some(_)));
         let next = steps.into_iter().find(is_next).expect("one is next");
-        drop(next.take(path));
+        drop(next.apply(path));
         return;
     }
     let folder = tempfile::tempdir().expect("there is room");
     let path = folder.path().join("token.key");
-    let mut before = make(&path).expect("there is room");
+    let mut before = generate(&path).expect("there is room");
     for step in steps {
-        cut_off(
+        run_killed_on_write(
             "a_step_that_is_cut_off_changes_nothing_and_can_be_repeated",
             &path,
         );
         assert_eq!(read(&path).expect("it is whole"), before);
-        step.take(&path).expect("it is next");
+        step.apply(&path).expect("it is next");
         before = read(&path).expect("it is whole");
     }
 }
@@ -117,9 +117,9 @@ fn two_keys_are_read_and_what_is_wrong_is_named() {
     for (word, kind) in [("new", SecondKeyRole::New), ("old", SecondKeyRole::Old)] {
         let text = format!("\u{feff}{first}\r\n\r\n{second}  {word} \r\n\r\n");
         std::fs::write(&path, text).expect("there is room");
-        let both = Secrets::new([0x0f; 32]).accepting(kind, [0xf0; 32]);
+        let both = Secrets::new([0x0f; 32]).with_second_key(kind, [0xf0; 32]);
         assert_eq!(read(&path).expect("it is whole"), both);
-        assert_eq!(parse(&text_of(&both)), Ok(both));
+        assert_eq!(parse(&to_file_text(&both)), Ok(both));
     }
     for (text, wrong) in [
         (" \r\n".to_owned(), KeyParseError::Empty),
@@ -148,10 +148,13 @@ fn two_keys_are_read_and_what_is_wrong_is_named() {
 fn a_rotation_goes_step_by_step_and_leaves_the_file_to_its_readers() {
     let folder = tempfile::tempdir().expect("there is room");
     let (path, link) = (folder.path().join("token.key"), folder.path().join("link"));
-    let old = make(&path).expect("there is room");
+    let old = generate(&path).expect("there is room");
     std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o640)).expect("it is ours");
     std::os::unix::fs::symlink(&path, &link).expect("there is room");
-    let take = |step: RotationStep| step.take(&link).map(|()| read(&path).expect("it is whole"));
+    let take = |step: RotationStep| {
+        step.apply(&link)
+            .map(|()| read(&path).expect("it is whole"))
+    };
     let is_refused = |step| {
         assert!(
             matches!(take(step), Err(TokenKeyError::Step { .. })),
@@ -161,14 +164,14 @@ fn a_rotation_goes_step_by_step_and_leaves_the_file_to_its_readers() {
     is_refused(RotationStep::Swap);
     let added = take(RotationStep::Add).expect("there is one key");
     assert_eq!(added.token_key(), old.token_key());
-    assert_eq!(added.second(), Some(SecondKeyRole::New));
+    assert_eq!(added.second_key_role(), Some(SecondKeyRole::New));
     assert_eq!(take(RotationStep::Add).expect("it may be repeated"), added);
     // This would remove the new key.
     is_refused(RotationStep::Drop);
     let swapped = take(RotationStep::Swap).expect("there are two");
-    assert_eq!(swapped.second(), Some(SecondKeyRole::Old));
-    assert_eq!(swapped.each().collect::<Vec<_>>(), {
-        let mut before: Vec<_> = added.each().collect();
+    assert_eq!(swapped.second_key_role(), Some(SecondKeyRole::Old));
+    assert_eq!(swapped.per_key().collect::<Vec<_>>(), {
+        let mut before: Vec<_> = added.per_key().collect();
         before.reverse();
         before
     });
@@ -195,7 +198,7 @@ fn a_rotation_goes_step_by_step_and_leaves_the_file_to_its_readers() {
 fn a_rotation_keeps_the_access_control_list() {
     let folder = tempfile::tempdir().expect("there is room");
     let path = folder.path().join("token.key");
-    make(&path).expect("there is room");
+    generate(&path).expect("there is room");
     // Version 2, then the tag, the rights and the account of each entry:
     // `user::rw-,user:4242:r--,group::---,mask::r--,other::---`.
     const NO_ID: u32 = u32::MAX;
@@ -213,7 +216,7 @@ fn a_rotation_keeps_the_access_control_list() {
         list.extend(id.to_le_bytes());
     }
     setxattr(&path, ACL, &list, XattrFlags::empty()).expect("the file system knows such lists");
-    RotationStep::Add.take(&path).expect("there is one key");
+    RotationStep::Add.apply(&path).expect("there is one key");
     let mut kept = [0_u8; 64];
     let bytes = getxattr(&path, ACL, &mut kept).expect("there is a list");
     assert_eq!(kept[..bytes], list[..]);
@@ -224,11 +227,11 @@ fn a_step_removes_the_keys_that_a_killed_one_left() {
     let folder = tempfile::tempdir().expect("there is room");
     let at = |name: &str| folder.path().join(name);
     let file = at("token.key");
-    make(&file).expect("there is room");
+    generate(&file).expect("there is room");
     let names = ["token.key.0123456789abcdef.new", "token.key.mine.new"];
     for name in names {
         std::fs::copy(&file, at(name)).expect("there is room");
     }
-    RotationStep::Add.take(&file).expect("it is next");
+    RotationStep::Add.apply(&file).expect("it is next");
     assert_eq!(names.map(|name| at(name).exists()), [false, true]);
 }

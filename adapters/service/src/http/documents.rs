@@ -6,33 +6,33 @@ use std::time::Duration;
 use tenure_core::base::ids::{Fence, TicketId};
 use tenure_core::protocol::command::Mode;
 
-pub(super) fn lock_of(document: &Value) -> Option<Lock> {
-    let waiters = document["waiters"].as_array()?.iter().map(waiter_of);
+pub(super) fn parse_lock(document: &Value) -> Option<Lock> {
+    let waiters = document["waiters"].as_array()?.iter().map(parse_waiter);
     Some(Lock {
-        holders: holders_of(&document["holders"])?,
+        holders: parse_holders(&document["holders"])?,
         waiters: waiters.collect::<Option<_>>()?,
         waiting: document["waiting"].as_u64()?,
     })
 }
 
-pub(super) fn holders_of(list: &Value) -> Option<Vec<Holder>> {
-    list.as_array()?.iter().map(holder_of).collect()
+pub(super) fn parse_holders(list: &Value) -> Option<Vec<Holder>> {
+    list.as_array()?.iter().map(parse_holder).collect()
 }
 
-pub(super) fn holder_of(document: &Value) -> Option<Holder> {
+pub(super) fn parse_holder(document: &Value) -> Option<Holder> {
     Some(Holder {
         name: document["holder"].as_str()?.to_owned(),
-        fence: fence_of(&document["fence"])?,
-        mode: mode_of(document)?,
+        fence: parse_fence(&document["fence"])?,
+        mode: parse_mode(document)?,
         remaining: document["remaining_ms"].as_u64().map(Duration::from_millis),
     })
 }
 
-pub(super) fn fence_of(number: &Value) -> Option<Fence> {
+pub(super) fn parse_fence(number: &Value) -> Option<Fence> {
     number.as_u64().map(Fence::new)
 }
 
-fn waiter_of(document: &Value) -> Option<Waiter> {
+fn parse_waiter(document: &Value) -> Option<Waiter> {
     let ticket = document["ticket"].as_str()?.parse().ok()?;
     Some(Waiter {
         name: document["holder"].as_str()?.to_owned(),
@@ -40,7 +40,7 @@ fn waiter_of(document: &Value) -> Option<Waiter> {
     })
 }
 
-fn mode_of(document: &Value) -> Option<Mode> {
+fn parse_mode(document: &Value) -> Option<Mode> {
     let number = |name: &str| u32::try_from(document[name].as_u64()?).ok();
     match document["mode"].as_str()? {
         "permits" => Some(Mode::Permits {

@@ -29,7 +29,7 @@ async fn server(does: &'static [MockBehavior]) -> String {
         let mut hanging = Vec::new();
         for does in does.iter().chain(last) {
             let (incoming, _) = listener.accept().await;
-            let caller = incoming.greet().await.expect("there is nothing to do");
+            let caller = incoming.handshake().await.expect("there is nothing to do");
             if let MockBehavior::Hangs = does {
                 hanging.push(caller);
             } else {
@@ -50,16 +50,16 @@ async fn answer(mut caller: Stream, does: MockBehavior) {
     }
 }
 
-async fn ask(servers: Vec<String>, patience: Duration) -> Result<Value, Error> {
+async fn send_request(servers: Vec<String>, patience: Duration) -> Result<Value, Error> {
     let service = Http::new(servers).expect("there are servers");
-    let mut ask = request("POST", "/v1/locks/a", &[]);
+    let mut ask = build_request("POST", "/v1/locks/a", &[]);
     ask.key = Some("k");
-    service.ask(ask, patience).await
+    service.send_with_failover(ask, patience).await
 }
 
 fn outcome(does: &'static [MockBehavior]) -> Outcome {
     let patience = Duration::from_millis(300);
-    let asked = block_on(async { ask(vec![server(does).await], patience).await });
+    let asked = block_on(async { send_request(vec![server(does).await], patience).await });
     match asked.expect("the runtime starts") {
         Err(Error::Unavailable { outcome, .. }) => outcome,
         other => panic!("{other:?}"),
@@ -91,7 +91,7 @@ fn a_server_that_hangs_is_left_for_another_one() {
             server(&[MockBehavior::Hangs]).await,
             server(&[MockBehavior::Says(200, "{}")]).await,
         ];
-        ask(servers, PATIENCE).await
+        send_request(servers, TIMEOUT).await
     });
     assert!(asked.expect("the runtime starts").is_ok());
 }
@@ -105,7 +105,7 @@ fn a_claim_stays_where_it_waits_while_nothing_new_is_taken() {
             server(&[MockBehavior::Hangs, NOT_READY]).await,
             server(&[MockBehavior::Says(200, "{}")]).await,
         ];
-        ask(servers, SILENCE * 3 / 2).await
+        send_request(servers, READY_CHECK_AFTER * 3 / 2).await
     });
     let asked = asked.expect("the runtime starts");
     assert!(matches!(asked, Err(Error::Unavailable { .. })), "{asked:?}");

@@ -48,12 +48,12 @@ impl InProcessState {
 
     /// Applies a command and its consequences. If the claim has to wait, its result goes to
     /// `ended`.
-    pub(super) fn decide(
+    pub(super) fn execute(
         &mut self,
         operation: Operation,
         ended: Option<AnswerSender>,
     ) -> Result<Answer, &'static str> {
-        let command = self.command(operation);
+        let command = self.build_command(operation);
         command.check()?;
         let (mut answer, mut after) = (None, Vec::new());
         for event in self.apply(&[log_codec::encode(&command)]) {
@@ -69,7 +69,7 @@ impl InProcessState {
         if let (Answer::Queued { ticket, .. }, Some(ended)) = (&answer, ended) {
             self.waiting.insert(*ticket, ended);
         }
-        self.follow(after);
+        self.on_machine_events(after);
         Ok(answer)
     }
 
@@ -79,14 +79,14 @@ impl InProcessState {
         while let Some(due) = self.machine.next_deadline().filter(|due| *due <= then) {
             self.now = self.now.max(due);
             let events = self.apply(&[]);
-            self.follow(events);
+            self.on_machine_events(events);
         }
         self.now = then;
         let events = self.apply(&[]);
-        self.follow(events);
+        self.on_machine_events(events);
     }
 
-    fn command(&mut self, operation: Operation) -> Command {
+    fn build_command(&mut self, operation: Operation) -> Command {
         self.seq += 1;
         let command_id = CommandId {
             node: NodeId::new(1),
@@ -118,7 +118,7 @@ impl InProcessState {
 
     /// Reacts to the machine's events as a server does: it confirms offers to clients that are
     /// still there, and answers waiting claims.
-    fn follow(&mut self, events: Vec<Event>) {
+    fn on_machine_events(&mut self, events: Vec<Event>) {
         let mut events = VecDeque::from(events);
         while let Some(event) = events.pop_front() {
             let operation = match event {
@@ -136,7 +136,7 @@ impl InProcessState {
                     let Some(Answer::Granted(grant)) = unheard else {
                         continue;
                     };
-                    release(&grant)
+                    release_operation(&grant)
                 }
                 Event::Answered { .. }
                 | Event::Revoked { .. }
@@ -144,14 +144,14 @@ impl InProcessState {
                 | Event::SessionExpired { .. }
                 | Event::SessionKilled { .. } => continue,
             };
-            let bytes = log_codec::encode(&self.command(operation));
+            let bytes = log_codec::encode(&self.build_command(operation));
             events.extend(self.apply(&[bytes]));
         }
     }
 }
 
 /// Releases a grant that its caller did not get.
-pub(super) fn release(grant: &Grant) -> Operation {
+pub(super) fn release_operation(grant: &Grant) -> Operation {
     let (key, fence, all) = (grant.key().clone(), grant.fence, true);
     Operation::Release { key, fence, all }
 }

@@ -24,7 +24,7 @@ impl Contacts {
     /// A member was found at `address`, where another one was expected. Returns whether this is
     /// new. The number of members is limited to twice the maximum of a cluster, whatever numbers
     /// are received.
-    pub(super) fn learn(&mut self, node: NodeId, address: &str) -> bool {
+    pub(super) fn add_discovered(&mut self, node: NodeId, address: &str) -> bool {
         let known = self.0.get(&node);
         let has_room = known.is_some() || self.0.len() < 2 * MEMBERS_MAX;
         let is_news = known.is_none_or(|known| !known.iter().any(|known| known == address));
@@ -36,22 +36,27 @@ impl Contacts {
 
     /// The members to which this server wants a connection. These are those of the configuration,
     /// and those that may have joined since.
-    pub(super) fn wanted(&self, config: &Config) -> Vec<NodeId> {
+    pub(super) fn peers_to_connect(&self, config: &Config) -> Vec<NodeId> {
         let newer = self.0.keys().copied();
-        let newer = newer.filter(|node| *node > config.shared().node_last());
+        let newer = newer.filter(|node| *node > config.shared().highest_node_id());
         let all = config.peers().chain(newer);
         all.filter(|node| *node != config.me()).collect()
     }
 
     /// The address to try for `peer`. Each attempt uses the next one. None if it is no longer a
     /// peer.
-    pub(super) fn address(&self, config: &Config, peer: NodeId, attempt: usize) -> Option<String> {
-        if !self.wanted(config).contains(&peer) {
+    pub(super) fn address_to_try(
+        &self,
+        config: &Config,
+        peer: NodeId,
+        attempt: usize,
+    ) -> Option<String> {
+        if !self.peers_to_connect(config).contains(&peer) {
             return None;
         }
         let mut all = self.0.get(&peer).cloned().unwrap_or_default();
         let shared = config.shared();
-        let mut members = shared.members().iter().chain(shared.leaving());
+        let mut members = shared.members().iter().chain(shared.leaving_members());
         if let Some(member) = members.find(|member| member.node == peer)
             && !all.contains(&member.peer)
         {
@@ -77,11 +82,11 @@ mod tests {
         let members = vec![member(1), member(3)];
         let config = Config::new(ClusterId([1; 16]), NodeId::new(1), members).expect("it is right");
         let (shared, membership) = (config.shared().clone(), config.membership().clone());
-        Config::seen_by(NodeId::new(me), shared, membership)
+        Config::with_membership(NodeId::new(me), shared, membership)
     }
 
-    fn tried(contacts: &Contacts, me: u64, peer: u64) -> Vec<Option<String>> {
-        let address = |attempt| contacts.address(&config(me), NodeId::new(peer), attempt);
+    fn addresses_tried(contacts: &Contacts, me: u64, peer: u64) -> Vec<Option<String>> {
+        let address = |attempt| contacts.address_to_try(&config(me), NodeId::new(peer), attempt);
         (0..3).map(address).collect()
     }
 
@@ -92,10 +97,10 @@ mod tests {
         contacts.add(NodeId::new(1), "listed-1".to_owned());
         contacts.add(NodeId::new(1), String::new());
         let expected = ["file-1", "listed-1", "file-1"].map(|it| Some(it.to_owned()));
-        assert_eq!(tried(&contacts, 3, 1), expected);
+        assert_eq!(addresses_tried(&contacts, 3, 1), expected);
         let listed = || Some("listed-1".to_owned());
         assert_eq!(
-            tried(&Contacts::default(), 3, 1),
+            addresses_tried(&Contacts::default(), 3, 1),
             [listed(), listed(), listed()]
         );
     }
@@ -106,11 +111,14 @@ mod tests {
         for node in [2, 4, 9] {
             contacts.add(NodeId::new(node), format!("hint-{node}"));
         }
-        let wanted = |me| contacts.wanted(&config(me));
+        let wanted = |me| contacts.peers_to_connect(&config(me));
         let nodes = |all: &[u64]| -> Vec<NodeId> { all.iter().copied().map(NodeId::new).collect() };
         assert_eq!(wanted(3), nodes(&[1, 4, 9]), "2 is no member any more");
         assert_eq!(wanted(9), nodes(&[1, 3, 4]), "4 may have come since");
-        assert_eq!(tried(&contacts, 7, 2), [None, None, None]);
-        assert_eq!(tried(&contacts, 7, 4)[1].as_deref(), Some("hint-4"));
+        assert_eq!(addresses_tried(&contacts, 7, 2), [None, None, None]);
+        assert_eq!(
+            addresses_tried(&contacts, 7, 4)[1].as_deref(),
+            Some("hint-4")
+        );
     }
 }

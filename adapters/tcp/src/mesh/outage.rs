@@ -3,7 +3,7 @@
 use crate::peer_link::LinkError;
 use std::time::Duration;
 use tenure_core::base::time::HostTime;
-use tenure_rt::tls::is_foreign;
+use tenure_rt::tls::is_other_cluster;
 
 /// How long attempts fail before the first warning. A restart takes less.
 const WARN_AFTER: Duration = Duration::from_secs(5);
@@ -18,7 +18,7 @@ pub(super) struct Outage {
 
 impl Outage {
     /// Records a failed attempt. Returns whether to warn.
-    pub(super) fn is_due(&mut self, now: HostTime) -> bool {
+    pub(super) fn record_failure(&mut self, now: HostTime) -> bool {
         let warn_at = self.warn_at.get_or_insert(now.plus(WARN_AFTER));
         let is_due = now >= *warn_at;
         if is_due {
@@ -32,7 +32,7 @@ impl LinkError {
     /// Whether the peer gave no answer. Refusals and invalid answers have their own log lines.
     pub(super) fn is_unreachable(&self) -> bool {
         matches!(self, Self::Silent | Self::Closed)
-            || matches!(self, Self::Io(error) if !is_foreign(error))
+            || matches!(self, Self::Io(error) if !is_other_cluster(error))
     }
 }
 
@@ -44,7 +44,8 @@ mod tests {
     #[test]
     fn a_lasting_outage_is_reported_once_a_minute() {
         let mut outage = Outage::default();
-        let is_due = |second: &u64| outage.is_due(HostTime::from_nanos(second * 1_000_000_000));
+        let is_due =
+            |second: &u64| outage.record_failure(HostTime::from_nanos(second * 1_000_000_000));
         let warned: Vec<u64> = (100..240).filter(is_due).collect();
         assert_eq!(warned, [105, 165, 225]);
     }

@@ -33,18 +33,18 @@ impl PeersFile {
         peer: NodeId,
         known: impl Fn() -> PeerIncarnations,
     ) -> io::Result<()> {
-        if !self.lacks(peer, &known()) {
+        if !self.is_unrecorded(peer, &known()) {
             return Ok(());
         }
         let mut store = Arc::clone(&self.store).lock_owned().await;
         let (known, stored) = (known(), Arc::clone(&self.stored));
-        if !self.lacks(peer, &known) {
+        if !self.is_unrecorded(peer, &known) {
             return Ok(());
         }
         run_blocking(move || (*store)(&known).map(|()| *lock(&stored) = known)).await?
     }
 
-    fn lacks(&self, peer: NodeId, known: &PeerIncarnations) -> bool {
+    fn is_unrecorded(&self, peer: NodeId, known: &PeerIncarnations) -> bool {
         let directory = known.get(&peer);
         directory.is_some() && directory != lock(&self.stored).get(&peer)
     }

@@ -11,7 +11,7 @@ use tenure_core::config::{Config, Membership};
 use tenure_core::wire::peer::HelloRefusal;
 use tenure_host::HostError;
 use tenure_host::metrics::ConnectionRefusal;
-use tenure_rt::tls::is_foreign;
+use tenure_rt::tls::is_other_cluster;
 
 /// How many refusals are remembered, so that each is logged only once. Unknown servers may use any
 /// number.
@@ -36,7 +36,7 @@ impl HelloRefusalLog {
     }
 
     /// Whether this has not been logged yet.
-    fn is_news(&mut self, peer: NodeId, refusal: Option<HelloRefusal>) -> bool {
+    fn is_unlogged(&mut self, peer: NodeId, refusal: Option<HelloRefusal>) -> bool {
         let said = (peer, refusal);
         if self.logged.contains(&said) {
             return false;
@@ -51,15 +51,15 @@ impl HelloRefusalLog {
     /// Why this server can never serve, if enough voters refuse it or are forked from it. Other
     /// servers that this one refuses do not count. Neither an unknown server nor a single forked or
     /// faulty voter must stop servers that agree.
-    fn verdict(&self, config: &Config) -> Option<HostError> {
+    fn fatal_error(&self, config: &Config) -> Option<HostError> {
         // Until a new member's log has advanced, it counts the voters of the first configuration,
         // which may be gone. So the latest ones are checked, too.
         let latest = config.shared().membership();
         let mut voters = [config.membership(), &latest].into_iter();
-        voters.find_map(|voters| self.verdict_of(voters, config))
+        voters.find_map(|voters| self.fatal_error_among(voters, config))
     }
 
-    fn verdict_of(&self, voters: &Membership, config: &Config) -> Option<HostError> {
+    fn fatal_error_among(&self, voters: &Membership, config: &Config) -> Option<HostError> {
         let me = config.me();
         let knows_itself = config.shared().member(me).is_some();
         let is_final = |refusal: &HelloRefusal| match refusal {
@@ -112,7 +112,7 @@ const fn other_cluster(ended: &LinkError) -> Option<ClusterId> {
 impl MeshState {
     /// Logs why a connection ended. A refusal is an error in a configuration and is logged once. If
     /// no quorum admits this server, it stops.
-    pub(super) async fn report(
+    pub(super) async fn report_link_end(
         &self,
         peer: Option<NodeId>,
         address: impl std::fmt::Display,
@@ -120,7 +120,7 @@ impl MeshState {
     ) {
         let name = peer.map(|peer| format!("server {peer}"));
         let name = name.as_deref().unwrap_or("an unknown server");
-        let (own, other) = (self.published.now().cluster(), other_cluster(ended));
+        let (own, other) = (self.published.current().cluster(), other_cluster(ended));
         if let Some(successor) = other.filter(|other| other.succeeds(own)) {
             return self.sender.fail(HostError::Superseded(successor)).await;
         }
@@ -128,7 +128,7 @@ impl MeshState {
         match ended {
             LinkError::Refused(refusal) | LinkError::Unwelcome { refusal, .. } => {
                 let is_news =
-                    lock(&self.refusals).is_news(peer.unwrap_or_default(), Some(*refusal));
+                    lock(&self.refusals).is_unlogged(peer.unwrap_or_default(), Some(*refusal));
                 let waits = matches!(refusal, HelloRefusal::NotApproved { .. });
                 match (is_news, waits) {
                     (true, true) => tracing::warn!("{name} at {address}: {ended}"),
@@ -141,17 +141,17 @@ impl MeshState {
                 }
                 if let LinkError::Refused(_) = ended {
                     self.sender
-                        .refused()
+                        .refused_connections()
                         .count(ConnectionRefusal::PeerUnwelcome);
                 }
                 if let (LinkError::Unwelcome { refusal, .. }, Some(peer)) = (ended, peer) {
-                    self.unwelcome(peer, *refusal).await;
+                    self.on_refused_by(peer, *refusal).await;
                 }
             }
             LinkError::Stopped(_) => {}
-            LinkError::Io(error) if is_foreign(error) => {
+            LinkError::Io(error) if is_other_cluster(error) => {
                 // This is an error in a configuration too, and is logged once.
-                if lock(&self.refusals).is_news(peer.unwrap_or_default(), None) {
+                if lock(&self.refusals).is_unlogged(peer.unwrap_or_default(), None) {
                     tracing::error!("{name} at {address}: {error}");
                 }
             }
@@ -159,7 +159,9 @@ impl MeshState {
                 tracing::debug!("{name} at {address}: {ended}");
             }
             LinkError::Frame(_) | LinkError::Order => {
-                self.sender.refused().count(ConnectionRefusal::PeerGarbage);
+                self.sender
+                    .refused_connections()
+                    .count(ConnectionRefusal::PeerGarbage);
                 tracing::warn!("{name} at {address}: {ended}");
             }
         }
@@ -167,12 +169,12 @@ impl MeshState {
 
     /// Records that a member refuses this server. Stops this server if so many members do that it
     /// can never serve.
-    pub(super) async fn unwelcome(&self, at: NodeId, refusal: HelloRefusal) {
-        let config = self.published.now();
+    pub(super) async fn on_refused_by(&self, at: NodeId, refusal: HelloRefusal) {
+        let config = self.published.current();
         let verdict = {
             let mut refusals = lock(&self.refusals);
             refusals.unwelcome_at.insert(at, refusal);
-            refusals.verdict(&config)
+            refusals.fatal_error(&config)
         };
         if let Some(why) = verdict {
             self.sender.fail(why).await;

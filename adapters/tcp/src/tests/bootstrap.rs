@@ -1,7 +1,7 @@
 //! Servers that found a cluster together, and other servers at their addresses.
 
 use super::{listen, test};
-use crate::bootstrap::{BootstrapError, found};
+use crate::bootstrap::{BootstrapError, bootstrap_cluster};
 use crate::peer_link::{self, FirstFrame};
 use bytes::BytesMut;
 use std::time::Duration;
@@ -15,7 +15,7 @@ use tenure_rt::net::{Dialer, Listener};
 use tenure_rt::sync::watch;
 use tenure_rt::{JoinHandle, clock, spawn};
 
-const PATIENCE: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
 const ONE: NodeId = NodeId::new(1);
 const TWO: NodeId = NodeId::new(2);
 const CLUSTER: ClusterId = ClusterId([1; 16]);
@@ -27,22 +27,20 @@ struct FoundingServer {
 }
 
 impl FoundingServer {
-    async fn waits_for(&mut self, messages: &str) {
+    async fn wait_for_report(&mut self, messages: &str) {
         let says = self.waits.wait_for(|text| text.contains(messages));
-        let said = clock::timeout(PATIENCE, says)
-            .await
-            .map(|said| said.is_ok());
+        let said = clock::timeout(TIMEOUT, says).await.map(|said| said.is_ok());
         assert_eq!(said, Some(true), "{messages:?}: {:?}", *self.waits.borrow());
     }
 
     async fn end(self) -> Result<Founders, BootstrapError> {
-        let end = clock::timeout(PATIENCE, self.end).await;
+        let end = clock::timeout(TIMEOUT, self.end).await;
         end.expect("it goes on").expect("it does not panic")
     }
 }
 
 /// Server 1 of two. The test answers for the second one at the returned listener.
-async fn seeker() -> (FoundingServer, Listener) {
+async fn start_founding() -> (FoundingServer, Listener) {
     let ((own, one), (other, two)) = (listen().await, listen().await);
     let member = |(node, peer)| Member {
         node,
@@ -54,7 +52,7 @@ async fn seeker() -> (FoundingServer, Listener) {
     let bootstrap = Bootstrap::begin(config, None, Incarnation::new(10)).expect("it kept nothing");
     let (says, waits) = watch::channel(String::new());
     let end = spawn(async move {
-        found(
+        bootstrap_cluster(
             (&own, Dialer::PLAIN),
             bootstrap,
             |_: &BootstrapRecord| Ok(()),
@@ -68,19 +66,19 @@ async fn seeker() -> (FoundingServer, Listener) {
 /// Answers the next question with the result of `answer`.
 async fn answer(listener: &Listener, answer: impl Fn(&BootstrapMessage) -> FrameBody) {
     let (incoming, _) = listener.accept().await;
-    let mut stream = incoming.greet().await.expect("there is nothing to do");
+    let mut stream = incoming.handshake().await.expect("there is nothing to do");
     let mut input = BytesMut::new();
-    let heard = peer_link::hear_first(&mut stream, &mut input).await;
+    let heard = peer_link::receive_first_frame(&mut stream, &mut input).await;
     let FirstFrame::Bootstrap(request) = heard.expect("it asks") else {
         panic!("it has no cluster yet");
     };
     let header = peer::bootstrap_header(&request);
-    let said = peer_link::say(&mut stream, &header, &answer(&request)).await;
+    let said = peer_link::send_handshake_frame(&mut stream, &header, &answer(&request)).await;
     said.expect("it hears the answer");
 }
 
 /// The answer of server 2, which agrees to every question.
-fn agrees(request: &BootstrapMessage) -> FrameBody {
+fn agreement(request: &BootstrapMessage) -> FrameBody {
     let stage = match &request.stage {
         BootstrapStage::Agreed(founders) => BootstrapStage::Agreed(founders.clone()),
         BootstrapStage::Alone | BootstrapStage::Founded(_) => BootstrapStage::Alone,
@@ -99,7 +97,7 @@ fn agrees(request: &BootstrapMessage) -> FrameBody {
 #[test]
 fn a_server_refused_by_a_foreign_one_says_so_and_retries() {
     test(async {
-        let (mut seeker, other) = seeker().await;
+        let (mut seeker, other) = start_founding().await;
         let (expected, found) = (7, 1);
         let elsewhere = ClusterId([9; 16]);
         let strangers = [
@@ -121,7 +119,7 @@ fn a_server_refused_by_a_foreign_one_says_so_and_retries() {
         }
         let serves = async {
             loop {
-                answer(&other, agrees).await;
+                answer(&other, agreement).await;
             }
         };
         let founders = tenure_rt::select! { biased;
@@ -147,7 +145,7 @@ async fn refuse_until(
         }
     };
     tenure_rt::select! { biased;
-        () = seeker.waits_for(messages) => {}
+        () = seeker.wait_for_report(messages) => {}
         () = refuses => {}
     }
 }
@@ -167,7 +165,7 @@ fn a_server_refused_by_its_own_cluster_exits() {
             },
         ];
         for last in last_words {
-            let (seeker, other) = seeker().await;
+            let (seeker, other) = start_founding().await;
             answer(&other, |_| FrameBody::Refused(last)).await;
             let Err(BootstrapError::Refused { me, refusal, .. }) = seeker.end().await else {
                 panic!("it goes on after {last}");

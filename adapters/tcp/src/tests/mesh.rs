@@ -1,6 +1,6 @@
 //! Connections between servers, and servers that must not connect.
 
-use super::{NoLog, listen, says, test};
+use super::{NoLog, exchange, listen, test};
 use crate::{Contacts, Mesh, StorePeers};
 use std::collections::BTreeMap;
 use std::io;
@@ -15,7 +15,7 @@ use tenure_core::node::output::Output;
 use tenure_core::replica::message::Message;
 use tenure_core::wire::peer::{self, FrameBody, HelloRefusal, PeerHandshake};
 use tenure_host::{
-    Host, HostError, HostOptions, Metrics, NodeInterface, NodeSender, SyncMode, publish,
+    Host, HostError, HostOptions, Metrics, NodeInterface, NodeSender, SyncMode, config_channel,
 };
 use tenure_rt::net::{Dialer, Listener};
 use tenure_rt::{JoinHandle, clock, spawn};
@@ -85,10 +85,10 @@ impl Server {
     }
 
     /// Lets the node announce another configuration.
-    async fn learns(&self, config: Config) {
+    async fn set_config(&self, config: Config) {
         self.told.lock().expect("no test panics in it").push(config);
         // This input makes the host call the node.
-        let linked = self.sender.link(NodeId::new(99), false).await;
+        let linked = self.sender.report_link_state(NodeId::new(99), false).await;
         linked.expect("it runs");
     }
 
@@ -113,10 +113,10 @@ fn start(config: &Config, listener: Listener, incarnation: u64) -> Server {
 }
 
 fn start_with(config: &Config, listener: Listener, incarnation: u64, store: StorePeers) -> Server {
-    start_by(Dialer::PLAIN, config, listener, (incarnation, store))
+    start_with_dialer(Dialer::PLAIN, config, listener, (incarnation, store))
 }
 
-fn start_by(
+fn start_with_dialer(
     dialer: Dialer,
     config: &Config,
     listener: Listener,
@@ -124,7 +124,7 @@ fn start_by(
 ) -> Server {
     let (sender, inbox) = NodeSender::new();
     let handshake = PeerHandshake::new(config.clone(), Incarnation::new(incarnation), Boot::new(1));
-    let (publisher, published) = publish(config.clone());
+    let (publisher, published) = config_channel(config.clone());
     let contacts = Contacts::default();
     let at = (contacts, dialer);
     let mesh = Mesh::start(at, published, handshake, store, listener, sender.clone());
@@ -136,7 +136,7 @@ fn start_by(
     };
     let told = Arc::<Mutex<Vec<Config>>>::default();
     let echo = Echo(Arc::clone(&heard), Arc::clone(&told));
-    let host = Host::new(echo, NoLog, mesh, inbox, options).publishing(publisher);
+    let host = Host::new(echo, NoLog, mesh, inbox, options).with_publisher(publisher);
     Server {
         heard,
         told,
@@ -145,7 +145,7 @@ fn start_by(
     }
 }
 
-async fn three() -> (Vec<Server>, Vec<String>) {
+async fn start_three() -> (Vec<Server>, Vec<String>) {
     let (mut listeners, mut addresses) = (Vec::new(), Vec::new());
     for _ in 0..3 {
         let (listener, address) = listen().await;
@@ -161,7 +161,7 @@ async fn three() -> (Vec<Server>, Vec<String>) {
 #[test]
 fn three_servers_meet_and_talk_both_ways() {
     test(async {
-        let (servers, _) = three().await;
+        let (servers, _) = start_three().await;
         for (me, server) in (1..).zip(&servers) {
             for peer in (1..=3).filter(|peer| *peer != me) {
                 server.wait_for(&format!("{peer} up"), 1).await;
@@ -212,7 +212,7 @@ fn a_server_that_stops_is_missed_at_once_and_found_again() {
 #[test]
 fn a_server_whose_peers_have_moved_finds_them_once_it_is_told_where() {
     test(async {
-        let (servers, mut addresses) = three().await;
+        let (servers, mut addresses) = start_three().await;
         let (listener_1, moved) = listen().await;
         let (listener_3, address_3) = listen().await;
         addresses[2] = address_3;
@@ -223,7 +223,7 @@ fn a_server_whose_peers_have_moved_finds_them_once_it_is_told_where() {
             peer: moved,
             ..old.members()[0].clone()
         });
-        three.learns(changed(&old, 3, &[moved])).await;
+        three.set_config(changed(&old, 3, &[moved])).await;
         three.wait_for("1 said 5", 1).await;
         one.wait_for("3 said 5", 1).await;
         assert_eq!(servers[0].count("3 down"), 0, "the others are not touched");
@@ -255,7 +255,7 @@ fn servers_whose_addresses_are_mixed_up_find_each_other() {
 #[test]
 fn a_second_server_with_the_same_id_is_told_so_and_stops() {
     test(async {
-        let (servers, mut addresses) = three().await;
+        let (servers, mut addresses) = start_three().await;
         servers[0].wait_for("3 up", 1).await;
         servers[1].wait_for("3 up", 1).await;
         let (listener, address) = listen().await;
@@ -281,12 +281,12 @@ fn a_second_server_with_the_same_id_is_told_so_and_stops() {
 #[test]
 fn garbage_and_a_declared_length_of_4_gib_close_the_connection() {
     test(async {
-        let (servers, addresses) = three().await;
+        let (servers, addresses) = start_three().await;
         servers[0].wait_for("2 up", 1).await;
         let declared = [0xff_u8; 64];
         let http = b"GET / HTTP/1.1\r\nHost: a-server-that-speaks-something-else\r\n\r\n";
         for bytes in [&declared[..], http] {
-            assert!(says(&addresses[0], bytes).await.is_empty());
+            assert!(exchange(&addresses[0], bytes).await.is_empty());
         }
         assert_eq!(servers[0].count("2 down"), 0, "the others are not touched");
     });
@@ -295,13 +295,13 @@ fn garbage_and_a_declared_length_of_4_gib_close_the_connection() {
 #[test]
 fn a_foreign_server_is_told_why_it_is_refused() {
     test(async {
-        let (servers, addresses) = three().await;
+        let (servers, addresses) = start_three().await;
         servers[0].wait_for("2 up", 1).await;
         let config = config(2, 7, &addresses);
         let handshake = PeerHandshake::new(config, Incarnation::new(5), Boot::new(1));
         let hello = FrameBody::Hello(handshake.hello(NodeId::new(1)));
         let message = peer::encode(&handshake.header(), &hello).to_bytes();
-        let mut heard = says(&addresses[0], &message).await;
+        let mut heard = exchange(&addresses[0], &message).await;
         let frame = peer::decode(&mut heard).expect("it is a frame");
         let refused = FrameBody::Refused(HelloRefusal::Cluster {
             expected: ClusterId([1; 16]),
@@ -334,7 +334,7 @@ fn a_foreign_server_and_one_wrong_member_do_not_stop_a_server() {
         let hello = FrameBody::Hello(handshake.hello(NodeId::new(3)));
         let message = peer::encode(&handshake.header(), &hello).to_bytes();
         assert!(
-            !says(&addresses[2], &message).await.is_empty(),
+            !exchange(&addresses[2], &message).await.is_empty(),
             "it is told why"
         );
         // Server 2 also connected to member 1. Both keep running.
@@ -350,12 +350,12 @@ fn a_foreign_server_and_one_wrong_member_do_not_stop_a_server() {
 fn changed(config: &Config, me: u64, changes: &[Change]) -> Config {
     let mut shared = config.shared().clone();
     for (slot, change) in (1..).zip(changes) {
-        let expect = shared.mark().change;
+        let expect = shared.version().change;
         let next = shared.apply(Slot::new(slot), ClusterTime::ZERO, "", expect, change);
         shared = next.expect("it fits");
     }
     let membership = shared.membership();
-    Config::seen_by(NodeId::new(me), shared, membership)
+    Config::with_membership(NodeId::new(me), shared, membership)
 }
 
 fn observer(node: u64, address: &str) -> Change {
@@ -377,14 +377,14 @@ fn a_joining_server_is_admitted_once_known_and_refused_once_removed() {
         // The new server knows the first configuration of the cluster, and its own number 2.
         let two = start(&changed(&old, 2, &[]), listener_2, 102);
         let arrives = observer(2, &address_2);
-        one.learns(changed(&old, 1, std::slice::from_ref(&arrives)))
+        one.set_config(changed(&old, 1, std::slice::from_ref(&arrives)))
             .await;
         one.wait_for("2 said 5", 1).await;
         two.wait_for("1 said 5", 1).await;
         let leaves = Change::Remove {
             node: NodeId::new(2),
         };
-        one.learns(changed(&old, 1, &[arrives, leaves])).await;
+        one.set_config(changed(&old, 1, &[arrives, leaves])).await;
         one.wait_for("2 down", 1).await;
         let ended = clock::timeout(Duration::from_secs(20), two.end).await;
         let ended = ended.expect("it stops").expect("the task lives");
@@ -408,7 +408,7 @@ fn a_server_that_moved_is_followed() {
             peer: new_address,
             ..old.members()[0].clone()
         });
-        two.learns(changed(&old, 2, &[moved])).await;
+        two.set_config(changed(&old, 2, &[moved])).await;
         two.wait_for("1 said 5", 1).await;
         one.wait_for("2 said 5", 1).await;
     });
@@ -436,7 +436,7 @@ fn a_server_that_was_removed_while_it_was_away_hears_of_it() {
             .iter()
             .filter(|seat| seat.node.get() > 1);
         let next = Membership::new(Epoch::new(2), Slot::new(2), voters.copied().collect());
-        let shared = now.shared().turn(
+        let shared = now.shared().after_stop_sign(
             Slot::new(2),
             ClusterTime::ZERO,
             &next.expect("two may lead"),
@@ -444,12 +444,12 @@ fn a_server_that_was_removed_while_it_was_away_hears_of_it() {
         let leave = Change::Remove {
             node: NodeId::new(1),
         };
-        let mark = shared.mark().change;
+        let mark = shared.version().change;
         let shared = shared.apply(Slot::new(3), ClusterTime::ZERO, "", mark, &leave);
         let shared = shared.expect("it fits");
         let seen_by = |me| {
             let membership = shared.membership();
-            Config::seen_by(NodeId::new(me), shared.clone(), membership)
+            Config::with_membership(NodeId::new(me), shared.clone(), membership)
         };
         let mut listeners = listeners.into_iter();
         let mut next = || listeners.next().expect("there are three");
@@ -554,7 +554,7 @@ fn a_full_disk_keeps_out_no_peer_that_is_known() {
         let leaves = Change::Remove {
             node: NodeId::new(3),
         };
-        one.learns(changed(&old, 1, &[arrives.clone(), leaves]))
+        one.set_config(changed(&old, 1, &[arrives.clone(), leaves]))
             .await;
         one.wait_for("3 down", 1).await;
         look().kept = None;

@@ -1,6 +1,6 @@
 //! Clients of a server whose node answers according to a script.
 
-use super::{NoLog, listen, says, test};
+use super::{NoLog, exchange, listen, test};
 use crate::native;
 use bytes::BytesMut;
 use std::net::SocketAddr;
@@ -18,7 +18,7 @@ use tenure_core::replica::message::Message;
 use tenure_core::wire::client::{ClientConnection, Response, ServerMessage, opcodes};
 use tenure_core::wire::codes;
 use tenure_host::{
-    Host, HostOptions, Metrics, NodeInterface, NodeSender, Peers, SyncMode, publish,
+    Host, HostOptions, Metrics, NodeInterface, NodeSender, Peers, SyncMode, config_channel,
 };
 use tenure_rt::connection_limit::ConnectionLimit;
 use tenure_rt::net::{Dialer, Listener, OnLoopback, Stream};
@@ -119,10 +119,10 @@ async fn serve((listener, address): (Listener, String), patience: Duration) -> S
         },
     );
     drop(spawn(host.run()));
-    drop(spawn(native::serve_patiently(
+    drop(spawn(native::serve_with_timeout(
         listener,
-        publish(config).1,
-        (sender, ConnectionLimit::of_one(8)),
+        config_channel(config).1,
+        (sender, ConnectionLimit::for_one_protocol(8)),
         patience,
     )));
     Server { address, node }
@@ -136,10 +136,10 @@ struct Connection {
 
 impl Connection {
     async fn new(server: &Server) -> Self {
-        Self::by(&Dialer::PLAIN, server).await
+        Self::with_dialer(&Dialer::PLAIN, server).await
     }
 
-    async fn by(dialer: &Dialer, server: &Server) -> Self {
+    async fn with_dialer(dialer: &Dialer, server: &Server) -> Self {
         let address: SocketAddr = server.address.parse().expect("it is an address");
         let stream = dialer.connect(address).await.expect("it listens");
         let mut this = Self {
@@ -147,7 +147,7 @@ impl Connection {
             caller: ClientConnection::default(),
             input: BytesMut::new(),
         };
-        let hello = this.heard().await;
+        let hello = this.receive().await;
         assert!(
             matches!(hello.message, ServerMessage::Hello { .. }),
             "{hello:?}"
@@ -155,11 +155,12 @@ impl Connection {
         this
     }
 
-    async fn ask(&mut self, asks: &[(u128, ClientRequest)]) {
+    async fn send(&mut self, asks: &[(u128, ClientRequest)]) {
         let mut out = BytesMut::new();
         for (id, ask) in asks {
             let id = RequestId::new(*id);
-            self.caller.ask(id, &RetryIdentity::None, ask, &mut out);
+            self.caller
+                .write_request(id, &RetryIdentity::None, ask, &mut out);
         }
         self.stream.write_all(&mut out).await.expect("it reads");
     }
@@ -172,7 +173,7 @@ impl Connection {
     }
 
     /// Waits until the server closes the connection.
-    async fn closed(mut self) {
+    async fn wait_for_close(mut self) {
         let closed = async { while matches!(self.stream.read(&mut self.input).await, Ok(1..)) {} };
         let limit = Duration::from_secs(20);
         assert!(
@@ -181,10 +182,13 @@ impl Connection {
         );
     }
 
-    async fn heard(&mut self) -> Response {
+    async fn receive(&mut self) -> Response {
         let heard = async {
             loop {
-                let heard = self.caller.read(&mut self.input).expect("it is an answer");
+                let heard = self
+                    .caller
+                    .read_response(&mut self.input)
+                    .expect("it is an answer");
                 if let Some(heard) = heard {
                     return heard;
                 }
@@ -210,9 +214,9 @@ fn requests_are_answered_each_under_its_own_name() {
         let mut connection = Connection::new(&server).await;
         let asks: Vec<(u128, ClientRequest)> =
             (1..=500).map(|id| (id, ClientRequest::Servers)).collect();
-        connection.ask(&asks).await;
+        connection.send(&asks).await;
         for (id, _) in asks {
-            let heard = connection.heard().await;
+            let heard = connection.receive().await;
             assert_eq!(heard.id, RequestId::new(id));
             assert!(
                 matches!(heard.message, ServerMessage::Servers { .. }),
@@ -228,9 +232,9 @@ fn the_node_hears_that_a_client_went_away() {
         let server = start().await;
         let mut connection = Connection::new(&server).await;
         connection
-            .ask(&[(1, unanswered()), (2, ClientRequest::Servers)])
+            .send(&[(1, unanswered()), (2, ClientRequest::Servers)])
             .await;
-        assert_eq!(connection.heard().await.id, RequestId::new(2));
+        assert_eq!(connection.receive().await.id, RequestId::new(2));
         drop(connection);
         let gone = || {
             server
@@ -259,26 +263,26 @@ fn a_declared_length_of_4_gib_is_answered_and_closed() {
         // A string with a length of four bytes.
         let mut bytes = opcodes::KEY_VALUES.to_be_bytes().to_vec();
         bytes.extend([0xff; 4]);
-        let mut heard = says(&server.address, &bytes).await;
+        let mut heard = exchange(&server.address, &bytes).await;
         let mut caller = ClientConnection::default();
-        let hello = caller.read(&mut heard).expect("it is an answer");
+        let hello = caller.read_response(&mut heard).expect("it is an answer");
         assert!(matches!(
             hello.expect("it came").message,
             ServerMessage::Hello { .. }
         ));
-        let message = caller.read(&mut heard).expect("it is an answer");
+        let message = caller.read_response(&mut heard).expect("it is an answer");
         let ServerMessage::Rejected(rejection) = message.expect("it came").message else {
             panic!("it took a string of 4 GiB");
         };
         assert_eq!(rejection.code, codes::TOO_LONG.number);
         // Other clients are still served.
-        connection.ask(&[(5, ClientRequest::Servers)]).await;
-        assert_eq!(connection.heard().await.id, RequestId::new(5));
+        connection.send(&[(5, ClientRequest::Servers)]).await;
+        assert_eq!(connection.receive().await.id, RequestId::new(5));
     });
 }
 
 fn authority(byte: u8) -> Authorities {
-    Authorities::of(&Secrets::new([byte; 32])).expect("the key is good")
+    Authorities::from_secrets(&Secrets::new([byte; 32])).expect("the key is good")
 }
 
 /// A server with TLS that accepts the certificates of `company`.
@@ -288,9 +292,9 @@ async fn secure(
     patience: Duration,
 ) -> (Server, OperatorCerts) {
     let given = OperatorCerts::default();
-    let believed = given.believe(company.pem().as_bytes(), b"");
+    let believed = given.trust_client_cas(company.pem().as_bytes(), b"");
     believed.expect("it is an authority");
-    let me = LocalCertificate::server(ours, Vec::new()).expect("the key is good");
+    let me = LocalCertificate::for_server(ours, Vec::new()).expect("the key is good");
     let (listener, address) = listen().await;
     let tls = TlsAcceptor::new(&me, &given, Port::Clients);
     let listener = listener.with_tls(Some(tls));
@@ -299,9 +303,9 @@ async fn secure(
 
 /// Connects to a server of `ours` with a certificate of `owner`, or without one.
 async fn connect(server: &Server, ours: &Authorities, owner: Option<&Authorities>) -> Connection {
-    let owner = owner.map(|of| LocalCertificate::root(of).expect("the key is good"));
-    let connector = Connector::new(ours.id(), owner.as_ref());
-    Connection::by(&Dialer::with(connector, OnLoopback::Tls), server).await
+    let owner = owner.map(|of| LocalCertificate::for_root(of).expect("the key is good"));
+    let connector = Connector::new(ours.signing_id(), owner.as_ref());
+    Connection::with_dialer(&Dialer::with(connector, OnLoopback::Tls), server).await
 }
 
 /// A client loses its place soon unless it authenticates, whatever it sends.
@@ -316,16 +320,16 @@ fn a_client_that_does_not_authenticate_loses_its_connection_slot() {
         let (mut user, mut guesser) = (connect(None).await, connect(None).await);
         user.authenticate(API_KEY).await;
         assert!(matches!(
-            user.heard().await.message,
+            user.receive().await.message,
             ServerMessage::Authenticated { .. }
         ));
         guesser.authenticate("tnr_bad").await;
-        connect(None).await.closed().await;
-        guesser.closed().await;
+        connect(None).await.wait_for_close().await;
+        guesser.wait_for_close().await;
         for known in [&mut operator, &mut owner, &mut user] {
-            known.ask(&[(1, ClientRequest::Servers)]).await;
+            known.send(&[(1, ClientRequest::Servers)]).await;
             assert!(matches!(
-                known.heard().await.message,
+                known.receive().await.message,
                 ServerMessage::Servers { .. }
             ));
         }
@@ -341,17 +345,17 @@ fn a_connection_ends_at_once_with_the_certificate_of_its_client() {
         let mut operator = connect(&server, &ours, Some(&ours)).await;
         let mut owner = connect(&server, &ours, Some(&company)).await;
         for known in [&mut operator, &mut owner] {
-            known.ask(&[(1, ClientRequest::Servers)]).await;
+            known.send(&[(1, ClientRequest::Servers)]).await;
             assert!(matches!(
-                known.heard().await.message,
+                known.receive().await.message,
                 ServerMessage::Servers { .. }
             ));
         }
-        given.believe(b"", b"").expect("it is nothing");
-        owner.closed().await;
-        operator.ask(&[(2, ClientRequest::Servers)]).await;
+        given.trust_client_cas(b"", b"").expect("it is nothing");
+        owner.wait_for_close().await;
+        operator.send(&[(2, ClientRequest::Servers)]).await;
         assert!(matches!(
-            operator.heard().await.message,
+            operator.receive().await.message,
             ServerMessage::Servers { .. }
         ));
     });
@@ -367,8 +371,8 @@ fn a_client_with_a_full_socket_lets_the_node_run() {
         let asks = (1..=200)
             .map(inspect)
             .chain([(201, ClientRequest::Servers)]);
-        client.ask(&asks.collect::<Vec<_>>()).await;
-        assert_eq!(client.heard().await.id, RequestId::new(201));
+        client.send(&asks.collect::<Vec<_>>()).await;
+        assert_eq!(client.receive().await.id, RequestId::new(201));
         let rounds = tenure_rt::lock(&server.node.rounds);
         assert_eq!(rounds.iter().sum::<usize>(), 200);
         // A read has about eight of them.

@@ -10,7 +10,7 @@
 //! longer one. The signature of a claim covers its locks and their modes. It shows that the client
 //! can sign, before it gets a lock that it could not release.
 
-use super::{Token, TokenText, from_hex, write_digits};
+use super::{Token, TokenText, from_hex, write_hex};
 use crate::base::ids::{RequestId, TicketId};
 use alloc::boxed::Box;
 use alloc::format;
@@ -97,7 +97,7 @@ impl PublicKey {
         token: &TokenText,
         signature: &Signature,
     ) -> bool {
-        self.has_signed_bytes(message(act, token).as_bytes(), signature)
+        self.has_signed_bytes(signing_text(act, token).as_bytes(), signature)
     }
 
     /// Whether `signature` is by this key, for these bytes.
@@ -110,7 +110,7 @@ impl PublicKey {
 
 impl fmt::Display for PublicKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write_digits(f, &self.0)
+        write_hex(f, &self.0)
     }
 }
 
@@ -123,7 +123,7 @@ impl Signature {
 
 impl fmt::Display for Signature {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write_digits(f, &self.0)
+        write_hex(f, &self.0)
     }
 }
 
@@ -145,7 +145,7 @@ impl PrivateKey {
 
     /// Signs this action on the grant of this token.
     pub fn sign(&self, act: SignedAction<'_>, token: &TokenText) -> Signature {
-        self.sign_bytes(message(act, token).as_bytes())
+        self.sign_bytes(signing_text(act, token).as_bytes())
     }
 }
 
@@ -157,7 +157,7 @@ impl fmt::Debug for PrivateKey {
 
 /// The signed text, such as `release 20481.<token>.<key>`. The token belongs to one grant of one
 /// cluster.
-fn message(act: SignedAction<'_>, token: &TokenText) -> Box<str> {
+fn signing_text(act: SignedAction<'_>, token: &TokenText) -> Box<str> {
     format!("{act} {token}").into()
 }
 
@@ -165,15 +165,15 @@ impl Token {
     /// The token that a client gets if its claim names `key`.
     #[must_use]
     pub fn bound_to(&self, key: &PublicKey) -> Self {
-        Self(self.binding(key).finalize().into_bytes().into())
+        Self(self.binding_mac(key).finalize().into_bytes().into())
     }
 
     /// Whether this token, which only servers know, gives `bound` for this key.
-    pub(crate) fn becomes(&self, key: &PublicKey, bound: &Self) -> bool {
-        self.binding(key).verify_slice(&bound.0).is_ok()
+    pub(crate) fn matches_when_bound(&self, key: &PublicKey, bound: &Self) -> bool {
+        self.binding_mac(key).verify_slice(&bound.0).is_ok()
     }
 
-    fn binding(&self, key: &PublicKey) -> Hmac<Sha256> {
+    fn binding_mac(&self, key: &PublicKey) -> Hmac<Sha256> {
         mac(&self.0, b"tenure/bound/1", &key.0)
     }
 }
@@ -183,16 +183,16 @@ impl RequestId {
     /// that knows only the identifier makes a different request, and does not get the token.
     #[must_use]
     pub fn bound_to(self, key: &PublicKey) -> Self {
-        self.under(&key.0, b"tenure/request/1")
+        self.derive(&key.0, b"tenure/request/1")
     }
 
     /// What a request of a named user is known by: the names that one user gives to requests are free for all others.
     #[must_use]
     pub fn of_user(self, user: &[u8]) -> Self {
-        self.under(&Sha256::digest(user).into(), b"tenure/request/user/1")
+        self.derive(&Sha256::digest(user).into(), b"tenure/request/user/1")
     }
 
-    fn under(self, key: &[u8; 32], domain: &[u8]) -> Self {
+    fn derive(self, key: &[u8; 32], domain: &[u8]) -> Self {
         let mac = mac(key, domain, &self.get().to_be_bytes());
         let bytes: [u8; 32] = mac.finalize().into_bytes().into();
         let (half, _) = bytes.split_first_chunk().unwrap_or((&[0; 16], &[]));
@@ -275,9 +275,9 @@ mod tests {
         let (one, other) = (key().public(), PrivateKey::new([3; 32]).public());
         let plain = Token([1; 32]);
         let bound = plain.bound_to(&one);
-        assert!(plain.becomes(&one, &bound));
-        assert!(!plain.becomes(&other, &bound));
-        assert!(!plain.becomes(&one, &plain));
+        assert!(plain.matches_when_bound(&one, &bound));
+        assert!(!plain.matches_when_bound(&other, &bound));
+        assert!(!plain.matches_when_bound(&one, &plain));
         let id = RequestId::new(9);
         assert_ne!(id.bound_to(&one), id.bound_to(&other));
     }

@@ -1,6 +1,6 @@
 //! Network addresses in the form `host:port`.
 
-use super::bare;
+use super::trim_pasted;
 use alloc::string::{String, ToString};
 use core::fmt;
 use core::net::{IpAddr, Ipv4Addr, Ipv6Addr};
@@ -51,7 +51,7 @@ pub enum AddressError {
 impl Address {
     /// Reads `host:port`. Does not resolve host names, because their addresses may change.
     pub fn parse(text: &str) -> Result<Self, AddressError> {
-        let inner = bare(text);
+        let inner = trim_pasted(text);
         if inner.is_empty() {
             return Err(AddressError::Empty);
         }
@@ -80,7 +80,7 @@ impl Address {
     /// Reads an address that was stored without a check, as earlier versions did in the shared
     /// configuration. Ignores what is around it, and the scheme and path of a URL.
     pub fn meant(text: &str) -> Result<Self, AddressError> {
-        let text = bare(text);
+        let text = trim_pasted(text);
         let text = text.split_once("://").map_or(text, |(_, rest)| rest);
         Self::parse(text.split('/').next().unwrap_or(text))
     }
@@ -113,7 +113,7 @@ impl Address {
     pub fn ip(&self) -> Option<IpAddr> {
         let v4 = self.host.parse::<Ipv4Addr>().ok();
         v4.map(IpAddr::V4)
-            .or_else(|| ipv6(&self.host).map(IpAddr::V6))
+            .or_else(|| parse_ipv6(&self.host).map(IpAddr::V6))
     }
 
     /// Whether the text of the address shows that only this machine can reach it.
@@ -127,7 +127,7 @@ fn check_host(host: &str) -> Result<(), AddressError> {
         return Err(AddressError::NoHost);
     }
     if host.starts_with('[') {
-        return ipv6(host).map(drop).ok_or(AddressError::Ip);
+        return parse_ipv6(host).map(drop).ok_or(AddressError::Ip);
     }
     let is_of_host = |letter: char| letter.is_alphanumeric() || "-._".contains(letter);
     let is_of_ipv6 = |letter| letter == ':' || is_of_host(letter);
@@ -147,7 +147,7 @@ fn check_host(host: &str) -> Result<(), AddressError> {
 
 /// Parses an IPv6 address in brackets. A zone after `%`, which names the network interface, is
 /// checked and dropped.
-fn ipv6(host: &str) -> Option<Ipv6Addr> {
+fn parse_ipv6(host: &str) -> Option<Ipv6Addr> {
     let inner = host.strip_prefix('[')?.strip_suffix(']')?;
     let (ip, zone) = inner.split_once('%').unwrap_or((inner, "0"));
     let is_zone = !zone.is_empty() && zone.bytes().all(|letter| letter.is_ascii_alphanumeric());

@@ -1,6 +1,6 @@
 //! Durations in text: `60s`, `250ms`, `9 min`, `2h`, `7 days`, `1w`.
 
-use super::bare;
+use super::trim_pasted;
 
 /// A duration, and whether it was written with a unit.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -53,18 +53,20 @@ impl ParsedDuration {
     /// Reads a number with a unit, or several of them, as in `1m30s`. A number without a unit
     /// counts milliseconds.
     pub fn parse(text: &str) -> Result<Self, DurationError> {
-        let mut rest = bare(text);
+        let mut rest = trim_pasted(text);
         let (mut ms, mut has_unit) = (0_u64, false);
         loop {
-            let (number, behind) = split(rest, |letter| letter.is_ascii_digit() || letter == '.');
-            let (unit, behind) = split(behind.trim_start(), |letter| letter.is_ascii_alphabetic());
+            let (number, behind) =
+                split_leading(rest, |letter| letter.is_ascii_digit() || letter == '.');
+            let (unit, behind) =
+                split_leading(behind.trim_start(), |letter| letter.is_ascii_alphabetic());
             let scale = match unit {
                 "" if !has_unit => 1,
                 // For systemd and others, `M` is a month.
                 "M" => return Err(DurationError::Month),
                 _ => unit_ms(unit).ok_or(DurationError::Form)?,
             };
-            let more = scaled(number, scale)?;
+            let more = parse_scaled(number, scale)?;
             ms = ms.checked_add(more).ok_or(DurationError::TooLong)?;
             has_unit |= !unit.is_empty();
             if behind.is_empty() {
@@ -80,12 +82,12 @@ impl ParsedDuration {
     }
 
     /// A duration of so many milliseconds.
-    pub const fn of_ms(ms: u64) -> Self {
+    pub const fn from_ms(ms: u64) -> Self {
         Self { ms, has_unit: true }
     }
 
     /// The duration in milliseconds.
-    pub const fn ms(self) -> u64 {
+    pub const fn as_ms(self) -> u64 {
         self.ms
     }
 
@@ -109,13 +111,13 @@ fn unit_ms(unit: &str) -> Option<u64> {
 }
 
 /// Splits `text` after the leading characters that `is_of_it` accepts.
-fn split(text: &str, is_of_it: fn(char) -> bool) -> (&str, &str) {
+fn split_leading(text: &str, is_of_it: fn(char) -> bool) -> (&str, &str) {
     let end = text.find(|letter| !is_of_it(letter)).unwrap_or(text.len());
     text.split_at_checked(end).unwrap_or_default()
 }
 
 /// Returns `number` times `scale`, in whole milliseconds. Drops fractions of a millisecond.
-fn scaled(number: &str, scale: u64) -> Result<u64, DurationError> {
+fn parse_scaled(number: &str, scale: u64) -> Result<u64, DurationError> {
     let (whole, part) = number.split_once('.').unwrap_or((number, "0"));
     if whole.is_empty() || part.is_empty() || part.contains('.') {
         return Err(DurationError::Form);

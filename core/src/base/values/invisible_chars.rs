@@ -1,7 +1,7 @@
 //! Characters that people cannot see, or that change how a terminal shows other text.
 
 /// Each character of a text, and whether it is invisible in its place.
-pub fn with_invisibility(text: &str) -> impl Iterator<Item = (char, bool)> {
+pub fn mark_invisible_chars(text: &str) -> impl Iterator<Item = (char, bool)> {
     let mut follows_ascii = true;
     text.chars().map(move |letter| {
         let is_invisible = is_always_invisible(letter) || is_modifier(letter) && follows_ascii;
@@ -13,7 +13,7 @@ pub fn with_invisibility(text: &str) -> impl Iterator<Item = (char, bool)> {
 
 /// Whether a text has an invisible character.
 pub fn has_invisible(text: &str) -> bool {
-    with_invisibility(text).any(|(_, is_invisible)| is_invisible)
+    mark_invisible_chars(text).any(|(_, is_invisible)| is_invisible)
 }
 
 /// Whether a character controls the terminal, changes the direction of text, has no width, or

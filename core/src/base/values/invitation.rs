@@ -1,6 +1,6 @@
 //! Invitations to join a cluster.
 
-use super::bare;
+use super::trim_pasted;
 use alloc::string::String;
 use core::fmt;
 
@@ -19,7 +19,7 @@ impl Invitation {
     /// Reads an invitation in its printed form, `tnr_…_…`, as its 64 digits alone, or within the
     /// command that was printed with it.
     pub fn parse(text: &str) -> Option<Self> {
-        let digits = Self::digits_of(text);
+        let digits = Self::extract_digits(text);
         let is_whole = digits.len() == 2 * HALF;
         let is_one = is_whole && digits.bytes().all(|digit| digit.is_ascii_hexdigit());
         is_one.then_some(Self(digits))
@@ -27,10 +27,10 @@ impl Invitation {
 
     /// Extracts the digits of an invitation from any text that [`Self::parse`] accepts. Does not
     /// check them, because the cluster refuses an unknown invitation anyway.
-    pub fn digits_of(text: &str) -> String {
-        let mut words = text.split_whitespace().map(bare);
+    pub fn extract_digits(text: &str) -> String {
+        let mut words = text.split_whitespace().map(trim_pasted);
         let word = words.find(|word| word.starts_with(PREFIX));
-        let text = word.unwrap_or_else(|| bare(text));
+        let text = word.unwrap_or_else(|| trim_pasted(text));
         let halves = text
             .strip_prefix(PREFIX)
             .and_then(|rest| rest.split_once('_'));

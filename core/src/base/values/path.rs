@@ -1,6 +1,6 @@
 //! Paths of files and folders in a configuration.
 
-use super::{bare, may_be_secret};
+use super::{may_be_secret, trim_pasted};
 
 /// Why a path is probably not what its writer meant.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
@@ -25,7 +25,7 @@ pub enum PathError {
 /// Checks that a path does not rely on a shell. Nothing here expands `~` or variables, or removes
 /// quotes.
 pub fn check_path(text: &str) -> Result<(), PathError> {
-    let inner = bare(text);
+    let inner = trim_pasted(text);
     let begins_variable = |rest: &str| {
         let mut letters = rest.chars();
         let is_begun = |letter: char| letter.is_ascii_alphabetic() || "_{(".contains(letter);

@@ -1,6 +1,6 @@
 use super::{
-    Address, AddressError, DurationError, ParsedDuration, PathError, TextError, bare, check_path,
-    flag, may_be_secret, number, text,
+    Address, AddressError, DurationError, ParsedDuration, PathError, TextError, check_path,
+    decode_text, may_be_secret, parse_bool, parse_integer, trim_pasted,
 };
 use alloc::format;
 use alloc::string::ToString;
@@ -112,7 +112,7 @@ fn a_time_has_a_unit_or_is_milliseconds() {
     ];
     for (text, ms) in good {
         assert_eq!(
-            ParsedDuration::parse(text).map(ParsedDuration::ms),
+            ParsedDuration::parse(text).map(ParsedDuration::as_ms),
             Ok(ms),
             "{text}"
         );
@@ -174,7 +174,7 @@ fn flags_and_numbers_are_read_as_programs_write_them() {
         ("2", None),
         ("truth", None),
     ] {
-        assert_eq!(flag(text), value, "{text}");
+        assert_eq!(parse_bool(text), value, "{text}");
     }
     for (text, value) in [
         ("7", Some(7)),
@@ -191,7 +191,7 @@ fn flags_and_numbers_are_read_as_programs_write_them() {
         ("7,0", None),
         ("", None),
     ] {
-        assert_eq!(number::<u8>(text), value, "{text}");
+        assert_eq!(parse_integer::<u8>(text), value, "{text}");
     }
 }
 
@@ -243,12 +243,12 @@ fn what_may_be_a_secret_is_known() {
 
 #[test]
 fn text_of_a_file_has_no_mark() {
-    assert_eq!(text(b"\xef\xbb\xbfa"), Ok("a"));
-    assert_eq!(text(b"a\r\n"), Ok("a\r\n"));
-    assert_eq!(text(b"\xff\xfea\0"), Err(TextError::Utf16));
-    assert_eq!(text(b"\xe9"), Err(TextError::Other));
-    assert_eq!(text(b"\n```toml\na = 1\n```"), Err(TextError::Fence));
-    assert_eq!(bare("\u{feff} \u{201c}a b\u{201d}\r\n"), "a b");
+    assert_eq!(decode_text(b"\xef\xbb\xbfa"), Ok("a"));
+    assert_eq!(decode_text(b"a\r\n"), Ok("a\r\n"));
+    assert_eq!(decode_text(b"\xff\xfea\0"), Err(TextError::Utf16));
+    assert_eq!(decode_text(b"\xe9"), Err(TextError::Other));
+    assert_eq!(decode_text(b"\n```toml\na = 1\n```"), Err(TextError::Fence));
+    assert_eq!(trim_pasted("\u{feff} \u{201c}a b\u{201d}\r\n"), "a b");
 }
 
 proptest! {
@@ -257,7 +257,7 @@ proptest! {
         if let Ok(address) = Address::parse(&text) {
             prop_assert_eq!(address.to_string().len(), text.len());
         }
-        let _read = (ParsedDuration::parse(&text), Address::meant(&text), check_path(&text), flag(&text));
-        prop_assert_eq!(ParsedDuration::parse(&format!("{number}s")).map(ParsedDuration::ms), Ok(number * 1_000));
+        let _read = (ParsedDuration::parse(&text), Address::meant(&text), check_path(&text), parse_bool(&text));
+        prop_assert_eq!(ParsedDuration::parse(&format!("{number}s")).map(ParsedDuration::as_ms), Ok(number * 1_000));
     }
 }

@@ -9,43 +9,43 @@ use core::time::Duration;
 
 impl Client {
     /// Handles the answer to a question about a grant's remaining time, which was sent at `sent`.
-    pub(in crate::client) fn left(&mut self, sent: HostTime, verdict: &Verdict) {
+    pub(in crate::client) fn on_grant_verified(&mut self, sent: HostTime, verdict: &Verdict) {
         let fence = verdict.fence;
         let Some(hold) = self.holds.get_mut(&fence) else {
             return;
         };
-        let end = |ms| lease_validity::until(sent, Duration::from_millis(ms));
+        let end = |ms| lease_validity::valid_until(sent, Duration::from_millis(ms));
         let Some(held) = &verdict.held else {
             if self.is_being_converted(fence) {
-                return self.not_renewed(fence); // it may be converted already
+                return self.retry_renewal_later(fence); // it may be converted already
             }
-            return drop(self.lose(fence, Loss::Refused));
+            return drop(self.lose_grant(fence, Loss::Refused));
         };
         hold.until = held.remaining_ms.map_or(HostTime::MAX, end);
         hold.last = held.revoked_ms.map(end);
         (hold.is_unsure, hold.renew_at) = (false, HostTime::MAX);
-        if hold.is_unheard() {
-            return self.hand_out(fence);
+        if hold.is_undelivered() {
+            return self.deliver_grant(fence);
         }
         hold.jeopardy = false;
         if let Some(hold) = self.holds.get(&fence) {
-            self.tell(fence, self.news_of(hold));
+            self.emit_grant_event(fence, self.current_grant_event(hold));
         }
-        self.wake_by(self.now);
+        self.schedule_wake(self.now);
     }
 
     /// Asks the cluster about a grant at once, because something may have happened to it. A renewal
     /// in progress may have been answered before that, so its answer no longer counts.
-    pub(in crate::client) fn check(&mut self, fence: Fence) {
+    pub(in crate::client) fn recheck_grant(&mut self, fence: Fence) {
         let Some(hold) = self.holds.get_mut(&fence) else {
             return;
         };
         (hold.renewing, hold.renew_at) = (None, self.now);
         match hold.life {
-            Lifetime::Session => self.session_in_doubt(),
+            Lifetime::Session => self.recheck_session(),
             Lifetime::Lease { .. } => hold.is_unsure = !hold.renews,
             Lifetime::Static | Lifetime::Fixed { .. } => hold.is_unsure = true,
         }
-        self.wake_by(self.now);
+        self.schedule_wake(self.now);
     }
 }

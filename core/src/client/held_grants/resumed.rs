@@ -11,24 +11,24 @@ impl Client {
     /// Takes over the grants of a resumed session, which were asked for at `sent`. A client that
     /// opened the session itself ignores them, because some of its own answers or releases may be
     /// in progress.
-    pub(in crate::client) fn regained(
+    pub(in crate::client) fn adopt_resumed_grants(
         &mut self,
         sent: HostTime,
         (of, tokens): (&SessionContents, &[Token]),
     ) {
-        if !self.is_coming_back() {
+        if !self.is_resuming() {
             return;
         }
-        self.session_found(sent, of);
+        self.on_session_contents(sent, of);
         for (grant, token) in of.grants.iter().zip(tokens) {
             // A grant that ends before its session was revoked. Keep-alives do not extend it.
             let ends_early = grant.remaining_ms.filter(|left| *left < of.remaining_ms);
-            let end =
-                ends_early.map(|left| lease_validity::until(sent, Duration::from_millis(left)));
+            let end = ends_early
+                .map(|left| lease_validity::valid_until(sent, Duration::from_millis(left)));
             let hold = HeldGrant {
-                last: self.last_of(grant.fence).or(end),
+                last: self.forced_end_of(grant.fence).or(end),
                 entries: usize::try_from(grant.entered).unwrap_or(usize::MAX),
-                ..HeldGrant::of(grant, *token)
+                ..HeldGrant::new(grant, *token)
             };
             self.holds.insert(grant.fence, hold);
         }
@@ -36,6 +36,6 @@ impl Client {
             self.next_seq = of.next;
             self.send_all();
         }
-        self.wake_by(self.now);
+        self.schedule_wake(self.now);
     }
 }

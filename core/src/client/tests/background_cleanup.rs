@@ -14,72 +14,72 @@ fn released() -> Reply {
 
 /// A client that holds a lock which only a release ends.
 fn holder() -> World {
-    let mut world = World::plain();
-    world.want(acquire(Lifetime::Static, 0));
+    let mut world = World::without_session();
+    world.call(acquire(Lifetime::Static, 0));
     world.answer(&granted(Lifetime::Static));
-    world.take_heard();
+    world.take_outputs();
     world
 }
 
-pub(super) fn servers_are_away(world: &mut World) {
+pub(super) fn make_unreachable(world: &mut World) {
     world.unreachable = true;
-    world.server_dies();
+    world.fail_over();
 }
 
-pub(super) fn servers_are_back(world: &mut World) {
+pub(super) fn make_reachable(world: &mut World) {
     world.unreachable = false;
-    world.pass(3_000);
+    world.advance(3_000);
 }
 
 #[test]
 fn a_release_comes_to_a_server_though_its_user_left_before_there_was_one() {
     let mut world = holder();
-    servers_are_away(&mut world);
-    let call = world.want(ClientCall::Ask(ClientRequest::release(proof(None))));
+    make_unreachable(&mut world);
+    let call = world.call(ClientCall::Ask(ClientRequest::release(proof(None))));
     world.step(Input::Abandon { call });
-    assert!(!world.client.is_settled());
-    world.pass(600_000);
-    servers_are_back(&mut world);
+    assert!(!world.client.is_idle());
+    world.advance(600_000);
+    make_reachable(&mut world);
     assert!(is_release(&world.answer(&released()).ask));
-    assert!(world.client.is_settled());
+    assert!(world.client.is_idle());
 }
 
 #[test]
 fn a_release_continues_after_its_caller_got_a_timeout() {
     let mut world = holder();
-    servers_are_away(&mut world);
-    let call = world.want(ClientCall::Release { fence: FENCE });
-    world.pass(30_000);
+    make_unreachable(&mut world);
+    let call = world.call(ClientCall::Release { fence: FENCE });
+    world.advance(30_000);
     let may_yet = Failed::TimedOut { sent: true };
-    assert_eq!(failed(&world, call), Some(&may_yet));
-    servers_are_back(&mut world);
+    assert_eq!(failure_of(&world, call), Some(&may_yet));
+    make_reachable(&mut world);
     // The first server that gets the release dies with it, and the next one has no quorum.
-    world.server_dies();
-    world.pass(1_000);
+    world.fail_over();
+    world.advance(1_000);
     world.answer(&Reply::Failed(Failure::NoQuorum));
-    world.pass(1_000);
+    world.advance(1_000);
     assert!(is_release(&world.answer(&released()).ask));
-    assert!(world.client.is_settled());
+    assert!(world.client.is_idle());
 }
 
 #[test]
 fn however_much_is_asked_a_lock_can_be_given_back() {
     let mut world = holder();
     for _ in 0..CALLS_MAX {
-        world.want(ClientCall::Ask(ClientRequest::Servers));
+        world.call(ClientCall::Ask(ClientRequest::Servers));
     }
-    let call = world.want(ClientCall::Release { fence: FENCE });
-    assert_eq!(failed(&world, call), None);
-    assert_eq!(world.client.belief(FENCE), None);
-    assert_eq!(world.asked_for(is_release).len(), 1);
+    let call = world.call(ClientCall::Release { fence: FENCE });
+    assert_eq!(failure_of(&world, call), None);
+    assert_eq!(world.client.valid_until(FENCE), None);
+    assert_eq!(world.open_requests(is_release).len(), 1);
     let other = Fence::new(99);
     let foreign = Proof {
         fence: other,
         ..proof(None)
     };
-    let call = world.want(ClientCall::Ask(ClientRequest::release(foreign)));
+    let call = world.call(ClientCall::Ask(ClientRequest::release(foreign)));
     assert_eq!(
-        failed(&world, call),
+        failure_of(&world, call),
         Some(&Failed::Busy),
         "nothing of its own"
     );
@@ -87,12 +87,12 @@ fn however_much_is_asked_a_lock_can_be_given_back() {
 
 #[test]
 fn a_session_that_was_closed_while_no_server_was_there_is_closed_later() {
-    let mut world = World::session();
-    servers_are_away(&mut world);
-    let call = world.want(ClientCall::CloseSession);
+    let mut world = World::with_session();
+    make_unreachable(&mut world);
+    let call = world.call(ClientCall::CloseSession);
     world.step(Input::Abandon { call });
-    world.pass(40_000);
-    servers_are_back(&mut world);
+    world.advance(40_000);
+    make_reachable(&mut world);
     world.answer(&Reply::Resumed);
     let asked: Vec<ClientRequest> = world
         .asked
@@ -106,16 +106,16 @@ fn a_session_that_was_closed_while_no_server_was_there_is_closed_later() {
     );
     let session = SESSION;
     // A new claim in the meantime belongs to the next session.
-    world.want(acquire(Lifetime::Session, 0));
+    world.call(acquire(Lifetime::Session, 0));
     assert_eq!(world.asked.len(), 1);
     world.answer(&decided(Answer::SessionClosed { session }, None));
     let asked = world.answer(&opened()).ask;
     assert!(matches!(asked, ClientRequest::OpenSession { .. }));
     assert!(is_claim(&world.asked[0].request.ask));
-    world.pass(3_400);
+    world.advance(3_400);
     let is_kept = |ask: &ClientRequest| matches!(ask, ClientRequest::KeepAlive { .. });
     assert_eq!(
-        world.asked_for(is_kept).len(),
+        world.open_requests(is_kept).len(),
         1,
         "the new one is kept alive"
     );
@@ -125,23 +125,23 @@ fn a_session_that_was_closed_while_no_server_was_there_is_closed_later() {
 #[test]
 fn after_an_outage_a_claim_that_was_given_up_is_settled_before_the_next_one() {
     for life in [Lifetime::Session, Lifetime::Static] {
-        let mut world = World::session();
-        world.want(acquire(life, 60_000));
+        let mut world = World::with_session();
+        world.call(acquire(life, 60_000));
         let first = world.asked[0].request.client;
-        servers_are_away(&mut world);
-        world.pass(300_000);
-        let again = world.want(acquire(life, 0));
+        make_unreachable(&mut world);
+        world.advance(300_000);
+        let again = world.call(acquire(life, 0));
         let other = Acquire::of(
             LockSet::one(Key::from_path("other").unwrap(), Mode::Exclusive),
             life,
         );
-        world.want(ClientCall::Acquire {
+        world.call(ClientCall::Acquire {
             acquire: other,
             renew: true,
         });
-        servers_are_back(&mut world);
-        world.answer_keeping();
-        let claims = world.asked_for(is_claim);
+        make_reachable(&mut world);
+        world.answer_keep_alives();
+        let claims = world.open_requests(is_claim);
         assert_eq!(
             claims.len(),
             2,
@@ -163,17 +163,17 @@ fn after_an_outage_a_claim_that_was_given_up_is_settled_before_the_next_one() {
             let asked = world.asked.iter().map(|one| &one.request.ask);
             let asked: Vec<&ClientRequest> = asked.collect();
             let release = asked.iter().position(|ask| is_release(ask));
-            let claim = asked.iter().position(|ask| names(ask, &path()));
+            let claim = asked.iter().position(|ask| is_claim_for(ask, &path()));
             assert!(release.is_some() && claim > release, "{what}: {asked:?}");
-            world.server_dies();
-            world.answer_keeping();
+            world.fail_over();
+            world.answer_keep_alives();
         }
-        assert_eq!(failed(&world, again), None);
-        assert_eq!(world.client.belief(FENCE), None);
+        assert_eq!(failure_of(&world, again), None);
+        assert_eq!(world.client.valid_until(FENCE), None);
     }
 }
 
-fn names(ask: &ClientRequest, key: &Key) -> bool {
+fn is_claim_for(ask: &ClientRequest, key: &Key) -> bool {
     matches!(ask, ClientRequest::Acquire(acquire) if acquire.parts.of(key).is_some())
 }
 
@@ -187,8 +187,8 @@ fn seq_of(client: &command::RetryIdentity) -> u64 {
 /// The log knows which claims wait in a session.
 #[test]
 fn a_wait_in_a_session_is_ended_by_the_session() {
-    let mut world = World::session();
-    let call = world.want(acquire(Lifetime::Session, 60_000));
+    let mut world = World::with_session();
+    let call = world.call(acquire(Lifetime::Session, 60_000));
     let claim = world.asked.remove(0).number;
     world.reply(claim, &queued());
     world.step(Input::Abandon { call });
@@ -201,13 +201,13 @@ fn a_wait_in_a_session_is_ended_by_the_session() {
 fn a_cancelled_claim_without_a_final_answer_does_not_block_its_lock() {
     let cancelled = decided(Answer::Cancelled { ticket: TICKET }, None);
     for reply in [cancelled, refused(Refusal::NoSuchTicket)] {
-        let mut world = World::plain();
-        let call = world.want(acquire(Lifetime::Static, 60_000));
+        let mut world = World::without_session();
+        let call = world.call(acquire(Lifetime::Static, 60_000));
         world.answer(&queued());
         world.step(Input::Abandon { call });
         world.answer(&reply);
-        let again = world.want(acquire(Lifetime::Static, 0));
-        world.pass(world.client.settings.share().as_millis() as u64);
+        let again = world.call(acquire(Lifetime::Static, 0));
+        world.advance(world.client.settings.attempt_timeout().as_millis() as u64);
         assert_eq!(world.servers.len(), 2, "the next server is asked");
         world.answer(&refused(Refusal::Cancelled));
         world.answer(&granted(Lifetime::Static));
@@ -217,7 +217,7 @@ fn a_cancelled_claim_without_a_final_answer_does_not_block_its_lock() {
 
 #[test]
 fn as_many_waits_as_a_session_can_have_are_all_ended() {
-    let mut world = World::session();
+    let mut world = World::with_session();
     let mut calls = Vec::new();
     for number in 0..crate::base::limits::SESSION_WINDOW {
         let key = Key::from_path(&format!("k/{number}")).unwrap();
@@ -226,7 +226,7 @@ fn as_many_waits_as_a_session_can_have_are_all_ended() {
             ..Acquire::of(LockSet::one(key, Mode::Exclusive), Lifetime::Session)
         };
         let renew = true;
-        calls.push(world.want(ClientCall::Acquire { acquire, renew }));
+        calls.push(world.call(ClientCall::Acquire { acquire, renew }));
     }
     let claims = core::mem::take(&mut world.asked);
     for (ticket, claim) in (1..).map(TicketId::new).zip(&claims) {
@@ -252,22 +252,22 @@ fn as_many_waits_as_a_session_can_have_are_all_ended() {
         ended += 1;
     }
     assert_eq!(ended, claims.len());
-    assert!(world.client.is_settled());
+    assert!(world.client.is_idle());
 }
 
 #[test]
 fn a_conversion_that_was_given_up_is_known_in_the_end() {
     let mut world = holder();
-    let call = world.want(ClientCall::Convert {
+    let call = world.call(ClientCall::Convert {
         fence: FENCE,
         parts: LockSet::one(path(), Mode::Exclusive),
         wait_ms: 0,
     });
     world.step(Input::Abandon { call });
-    servers_are_away(&mut world);
-    world.pass(120_000);
-    assert!(world.take_heard().contains(&lost(Loss::Converted)));
-    servers_are_back(&mut world);
+    make_unreachable(&mut world);
+    world.advance(120_000);
+    assert!(world.take_outputs().contains(&lost(Loss::Converted)));
+    make_reachable(&mut world);
     let became = Grant {
         fence: Fence::new(18),
         ..grant(Lifetime::Static)
@@ -285,8 +285,8 @@ fn a_conversion_that_was_given_up_is_known_in_the_end() {
 /// server would accept both.
 #[test]
 fn what_proves_a_grant_of_a_lost_session_is_asked_outside_of_the_next_one() {
-    let mut world = World::session();
-    world.pass(3_400);
+    let mut world = World::with_session();
+    world.advance(3_400);
     world.answer(&refused(Refusal::SessionGone));
     world.answer(&opened_as(SessionId::new(0x56)));
     let write = Write {
@@ -294,12 +294,12 @@ fn what_proves_a_grant_of_a_lost_session_is_asked_outside_of_the_next_one() {
         ..Write::on(path())
     };
     let of_lost = proof(Some(SESSION));
-    world.want(ClientCall::Ask(ClientRequest::Write {
+    world.call(ClientCall::Ask(ClientRequest::Write {
         write: Box::new(write),
         proof: Some(of_lost.clone()),
     }));
     let to = TICKET;
-    world.want(ClientCall::Ask(ClientRequest::Transfer {
+    world.call(ClientCall::Ask(ClientRequest::Transfer {
         proof: of_lost,
         to,
     }));

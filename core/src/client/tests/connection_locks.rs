@@ -6,7 +6,7 @@ const GRACE_MS: u64 = 2_000;
 
 /// A client that holds a lock which depends on its connection.
 fn holder() -> World {
-    let mut world = World::of(Settings {
+    let mut world = World::from_settings(Settings {
         servers: 2,
         cluster: None,
         session: Some(SessionSettings {
@@ -24,10 +24,10 @@ fn holder() -> World {
     });
     world.answer(&opened());
     // This connection may not be the one that opened the session.
-    world.answer(&kept());
-    world.want(acquire(Lifetime::Session, 0));
+    world.answer(&kept_alive());
+    world.call(acquire(Lifetime::Session, 0));
     world.answer(&granted_in_session(Lifetime::Session));
-    world.take_heard();
+    world.take_outputs();
     world
 }
 
@@ -35,45 +35,45 @@ fn holder() -> World {
 fn a_holder_keeps_its_lock_while_the_server_answers() {
     let mut world = holder();
     for _ in 0..15 {
-        world.pass(200);
-        let left = world.believes_ms().unwrap();
+        world.advance(200);
+        let left = world.validity_ms().unwrap();
         assert!((GRACE_MS - 510..GRACE_MS).contains(&left), "{left}");
     }
     let jeopardy = Output::Grant {
         fence: FENCE,
         news: GrantEvent::Jeopardy,
     };
-    assert!(!world.take_heard().contains(&jeopardy));
+    assert!(!world.take_outputs().contains(&jeopardy));
     world.is_deaf = true;
-    world.pass(GRACE_MS * 2 / 3);
-    assert!(world.take_heard().contains(&jeopardy));
+    world.advance(GRACE_MS * 2 / 3);
+    assert!(world.take_outputs().contains(&jeopardy));
 }
 
 #[test]
 fn an_unanswered_holder_loses_its_lock_before_others_get_it() {
     let mut world = holder();
     world.is_deaf = true;
-    world.pass(GRACE_MS - 3);
-    assert!(world.believes_ms().is_some());
-    world.pass(1);
-    assert_eq!(world.believes_ms(), None);
-    assert!(world.take_heard().contains(&lost(Loss::Time)));
+    world.advance(GRACE_MS - 3);
+    assert!(world.validity_ms().is_some());
+    world.advance(1);
+    assert_eq!(world.validity_ms(), None);
+    assert!(world.take_outputs().contains(&lost(Loss::Time)));
 }
 
 /// Another server answers, but does not support the session yet.
 #[test]
 fn a_connection_counts_once_it_has_kept_the_session_alive() {
     let mut world = holder();
-    world.server_dies();
+    world.fail_over();
     let resumed = world.answer(&Reply::Resumed);
     assert!(matches!(resumed.ask, ClientRequest::Resume { .. }));
-    world.pass(1_000);
-    assert!(world.believes_ms().unwrap() < 1_000);
-    world.answer(&kept());
-    assert!(world.believes_ms().is_some());
+    world.advance(1_000);
+    assert!(world.validity_ms().unwrap() < 1_000);
+    world.answer(&kept_alive());
+    assert!(world.validity_ms().is_some());
     let mut other = holder();
-    other.server_dies();
+    other.fail_over();
     other.answer(&Reply::Resumed);
-    other.pass(GRACE_MS);
-    assert_eq!(other.believes_ms(), None);
+    other.advance(GRACE_MS);
+    assert_eq!(other.validity_ms(), None);
 }

@@ -8,15 +8,15 @@ const NEW_TOKEN: Token = Token([6; 32]);
 
 /// A client that holds a lease, 2 s after it was granted.
 fn holder() -> World {
-    let mut world = World::plain();
-    world.want(acquire(LEASE, 0));
+    let mut world = World::without_session();
+    world.call(acquire(LEASE, 0));
     world.answer(&granted(LEASE));
-    world.pass(2_000);
-    world.take_heard();
+    world.advance(2_000);
+    world.take_outputs();
     world
 }
 
-fn wanted(mode: Mode) -> ClientCall {
+fn convert_to(mode: Mode) -> ClientCall {
     ClientCall::Convert {
         fence: FENCE,
         parts: LockSet::one(path(), mode),
@@ -33,7 +33,7 @@ fn converted() -> Reply {
     decided(Answer::Granted(grant), Some(NEW_TOKEN))
 }
 
-fn is_of_new(ask: &ClientRequest) -> bool {
+fn is_for_new_grant(ask: &ClientRequest) -> bool {
     match ask {
         ClientRequest::Release { proof, .. } | ClientRequest::Renew { proof, .. } => {
             (proof.fence, proof.token) == (NEW, NEW_TOKEN)
@@ -45,7 +45,7 @@ fn is_of_new(ask: &ClientRequest) -> bool {
 #[test]
 fn more_is_believed_as_long_as_the_old_grant_was() {
     let mut world = holder();
-    let call = world.want(wanted(Mode::Exclusive));
+    let call = world.call(convert_to(Mode::Exclusive));
     let request = world.answer(&converted());
     let expected = ClientRequest::Convert(Convert {
         parts: LockSet::one(path(), Mode::Exclusive),
@@ -62,50 +62,50 @@ fn more_is_believed_as_long_as_the_old_grant_was() {
     );
     assert_eq!(world.heard[0], lost(Loss::Converted));
     assert!(is_ok(&world.heard[1], call));
-    assert_eq!(world.client.belief(FENCE), None);
-    let until = world.client.belief(NEW).unwrap().unwrap();
+    assert_eq!(world.client.valid_until(FENCE), None);
+    let until = world.client.valid_until(NEW).unwrap().unwrap();
     assert_eq!(until.since(world.now).as_millis(), 9_988);
     // The new grant is renewed with its own token.
-    world.pass(2_000);
-    assert!(is_of_new(&world.asked[0].request.ask));
+    world.advance(2_000);
+    assert!(is_for_new_grant(&world.asked[0].request.ask));
 }
 
 #[test]
 fn less_changes_nothing_of_what_is_believed() {
     let mut world = holder();
-    let call = world.want(wanted(Mode::Shared));
+    let call = world.call(convert_to(Mode::Shared));
     world.answer(&decided(Answer::Converted { fence: FENCE }, None));
     assert!(is_ok(&world.heard[0], call));
-    assert_eq!(world.believes_ms(), Some(9_988));
+    assert_eq!(world.validity_ms(), Some(9_988));
 }
 
 #[test]
 fn a_refused_renewal_may_mean_that_the_grant_is_another_one() {
     let mut world = holder();
-    world.want(wanted(Mode::Exclusive));
+    world.call(convert_to(Mode::Exclusive));
     let number = world.asked.remove(0).number;
-    world.pass(2_000);
+    world.advance(2_000);
     world.answer(&refused(Refusal::NotHeld));
     assert_eq!(
-        world.believes_ms(),
+        world.validity_ms(),
         Some(7_988),
         "as long as it was renewed"
     );
     world.reply(number, &converted());
-    assert!(world.client.belief(NEW).is_some());
+    assert!(world.client.valid_until(NEW).is_some());
 }
 
 /// A client that holds a lock in its session, or a static lock.
 fn holder_in_session(life: Lifetime) -> World {
-    let mut world = World::session();
-    world.want(acquire(life, 0));
+    let mut world = World::with_session();
+    world.call(acquire(life, 0));
     match life {
         Lifetime::Session => world.answer(&granted_in_session(life)),
         Lifetime::Lease { .. } | Lifetime::Static | Lifetime::Fixed { .. } => {
             world.answer(&granted(life))
         }
     };
-    world.take_heard();
+    world.take_outputs();
     world
 }
 
@@ -117,28 +117,28 @@ fn what_is_not_held_is_not_converted_and_not_believed_in() {
         .iter()
         .flat_map(|refusal| worlds.map(|world| (refusal, world())));
     for (refusal, mut world) in each {
-        let call = world.want(wanted(Mode::Exclusive));
+        let call = world.call(convert_to(Mode::Exclusive));
         world.answer(&refused(refusal.clone()));
-        let heard = world.take_heard();
+        let heard = world.take_outputs();
         assert_eq!(heard[0], lost(Loss::Refused));
         assert!(matches!(&heard[1], Output::Answer { call: of, result: Err(_) } if *of == call));
-        assert_eq!(world.client.belief(FENCE), None);
+        assert_eq!(world.client.valid_until(FENCE), None);
     }
 }
 
 #[test]
 fn any_other_refusal_leaves_the_grant_as_it_is() {
     let mut world = holder_in_session(Lifetime::Session);
-    let until = world.client.belief(FENCE);
+    let until = world.client.valid_until(FENCE);
     let by = vec![];
     for refusal in [
         Refusal::Held { by },
         Refusal::Converting,
         Refusal::Cancelled,
     ] {
-        world.want(wanted(Mode::Exclusive));
+        world.call(convert_to(Mode::Exclusive));
         world.answer(&refused(refusal));
-        assert_eq!(world.client.belief(FENCE), until);
+        assert_eq!(world.client.valid_until(FENCE), until);
     }
     // For a lock that is not in the grant, the service would say that it is not held.
     let want = ClientCall::Convert {
@@ -146,9 +146,9 @@ fn any_other_refusal_leaves_the_grant_as_it_is() {
         parts: LockSet::one(Key::from_path("other").unwrap(), Mode::Shared),
         wait_ms: 0,
     };
-    world.take_heard();
-    world.want(want);
-    let [Output::Answer { result, .. }] = &world.take_heard()[..] else {
+    world.take_outputs();
+    world.call(want);
+    let [Output::Answer { result, .. }] = &world.take_outputs()[..] else {
         panic!("it is refused at once")
     };
     assert!(matches!(result, Err(Failed::Invalid(_))));
@@ -156,10 +156,10 @@ fn any_other_refusal_leaves_the_grant_as_it_is() {
 }
 
 /// The servers answer keep-alives and nothing else.
-fn pass_kept_alive(world: &mut World, seconds: u64) {
+fn advance_kept_alive(world: &mut World, seconds: u64) {
     for _ in 0..seconds {
-        world.pass(1_000);
-        world.answer_keeping();
+        world.advance(1_000);
+        world.answer_keep_alives();
     }
 }
 
@@ -168,21 +168,24 @@ fn pass_kept_alive(world: &mut World, seconds: u64) {
 #[test]
 fn an_unanswered_conversion_loses_the_lock() {
     let mut world = holder_in_session(Lifetime::Session);
-    let call = world.want(ClientCall::Convert {
+    let call = world.call(ClientCall::Convert {
         fence: FENCE,
         parts: LockSet::one(path(), Mode::Exclusive),
         wait_ms: 0,
     });
-    pass_kept_alive(&mut world, 31);
-    let heard = world.take_heard();
+    advance_kept_alive(&mut world, 31);
+    let heard = world.take_outputs();
     let failed = Output::Answer {
         call,
         result: Err(Failed::TimedOut { sent: true }),
     };
     assert!(heard.contains(&failed), "{heard:?}");
-    assert!(world.client.belief(FENCE).is_some(), "an answer may come");
-    pass_kept_alive(&mut world, 30);
-    assert!(world.take_heard().contains(&lost(Loss::Converted)));
+    assert!(
+        world.client.valid_until(FENCE).is_some(),
+        "an answer may come"
+    );
+    advance_kept_alive(&mut world, 30);
+    assert!(world.take_outputs().contains(&lost(Loss::Converted)));
     let given_back = world.asked.iter().map(|asked| &asked.request.ask);
     let is_it = |ask: &ClientRequest| matches!(ask, ClientRequest::Release { proof, .. } if proof.fence == FENCE);
     assert_eq!(given_back.filter(|ask| is_it(ask)).count(), 1);
@@ -191,15 +194,15 @@ fn an_unanswered_conversion_loses_the_lock() {
 #[test]
 fn a_lock_that_outlives_the_session_is_converted_outside_of_it() {
     let mut world = holder_in_session(Lifetime::Static);
-    let call = world.want(wanted(Mode::Exclusive));
-    world.pass(3_400);
+    let call = world.call(convert_to(Mode::Exclusive));
+    world.advance(3_400);
     let (convert, keep) = (world.asked[0].clone(), world.asked[1].number);
     assert!(matches!(
         convert.request.client,
         command::RetryIdentity::Key(_)
     ));
     world.reply(keep, &refused(Refusal::SessionGone));
-    assert!(world.client.belief(FENCE).is_some());
+    assert!(world.client.valid_until(FENCE).is_some());
     let grant = Grant {
         fence: NEW,
         ..grant(Lifetime::Static)
@@ -209,77 +212,81 @@ fn a_lock_that_outlives_the_session_is_converted_outside_of_it() {
         &decided(Answer::Granted(grant), Some(NEW_TOKEN)),
     );
     assert!(world.heard.iter().any(|output| is_ok(output, call)));
-    assert!(world.client.belief(NEW).is_some());
+    assert!(world.client.valid_until(NEW).is_some());
 }
 
 #[test]
 fn a_conversion_that_was_never_sent_changes_nothing() {
     let mut world = holder();
     world.unreachable = true;
-    world.server_dies();
-    let call = world.want(wanted(Mode::Exclusive));
+    world.fail_over();
+    let call = world.call(convert_to(Mode::Exclusive));
     world.step(Input::Abandon { call });
     world.unreachable = false;
-    world.pass(3_000);
+    world.advance(3_000);
     world.answer(&refused(Refusal::NotHeld));
-    assert_eq!(world.take_heard(), [lost(Loss::Refused)], "a renewal tells");
+    assert_eq!(
+        world.take_outputs(),
+        [lost(Loss::Refused)],
+        "a renewal tells"
+    );
 }
 
 #[test]
 fn a_client_that_abandoned_a_completed_conversion_has_lost_the_lock() {
     let mut world = holder();
-    let call = world.want(wanted(Mode::Exclusive));
+    let call = world.call(convert_to(Mode::Exclusive));
     world.step(Input::Abandon { call });
     world.answer(&converted());
-    assert_eq!(world.take_heard(), [lost(Loss::Converted)]);
-    assert!(is_of_new(&world.asked[0].request.ask));
+    assert_eq!(world.take_outputs(), [lost(Loss::Converted)]);
+    assert!(is_for_new_grant(&world.asked[0].request.ask));
 }
 
 #[test]
 fn what_is_given_back_meanwhile_is_given_back_as_it_became() {
     let mut world = holder();
-    let call = world.want(wanted(Mode::Exclusive));
-    world.want(ClientCall::Release { fence: FENCE });
+    let call = world.call(convert_to(Mode::Exclusive));
+    world.call(ClientCall::Release { fence: FENCE });
     world.answer(&converted());
     let result = Err(Failed::TooLate);
-    assert_eq!(world.take_heard(), [Output::Answer { call, result }]);
-    assert!(is_of_new(&world.asked[1].request.ask));
+    assert_eq!(world.take_outputs(), [Output::Answer { call, result }]);
+    assert!(is_for_new_grant(&world.asked[1].request.ask));
 }
 
 #[test]
 fn only_what_is_held_is_converted() {
-    let mut world = World::plain();
-    let call = world.want(wanted(Mode::Shared));
+    let mut world = World::without_session();
+    let call = world.call(convert_to(Mode::Shared));
     let result = Err(Failed::NotMine(FENCE));
-    assert_eq!(world.take_heard(), [Output::Answer { call, result }]);
+    assert_eq!(world.take_outputs(), [Output::Answer { call, result }]);
 }
 
 /// The grant belongs to another process. This one passes on the new token, but neither renews nor
 /// releases the grant.
 #[test]
 fn what_is_converted_by_its_proof_is_not_believed_in() {
-    let mut world = World::plain();
+    let mut world = World::without_session();
     let parts = LockSet::one(path(), Mode::Exclusive);
     let by_proof = || {
         ClientCall::Ask(ClientRequest::Convert(
             proof(None).convert(parts.clone(), 60_000),
         ))
     };
-    let call = world.want(by_proof());
+    let call = world.call(by_proof());
     let request = world.answer(&converted());
     assert!(matches!(request.client, command::RetryIdentity::Key(_)));
     assert!(is_ok(&world.heard[0], call));
-    assert_eq!(world.client.belief(NEW), None);
-    world.pass(20_000);
+    assert_eq!(world.client.valid_until(NEW), None);
+    world.advance(20_000);
     assert!(
         !world
             .asked
             .iter()
-            .any(|asked| is_of_new(&asked.request.ask))
+            .any(|asked| is_for_new_grant(&asked.request.ask))
     );
 
     let mut world = holder();
-    let call = world.want(by_proof());
+    let call = world.call(by_proof());
     assert!(
         world.asked.is_empty(),
         "its guard would believe in too much"
@@ -292,13 +299,13 @@ fn what_is_converted_by_its_proof_is_not_believed_in() {
 /// No caller would get its token.
 #[test]
 fn a_conversion_whose_caller_left_is_released() {
-    let mut world = World::plain();
+    let mut world = World::without_session();
     let parts = LockSet::one(path(), Mode::Exclusive);
-    let call = world.want(ClientCall::Ask(ClientRequest::Convert(
+    let call = world.call(ClientCall::Ask(ClientRequest::Convert(
         proof(None).convert(parts, 60_000),
     )));
     world.step(Input::Abandon { call });
     world.answer(&converted());
-    world.pass(0);
-    assert!(is_of_new(&world.asked[0].request.ask));
+    world.advance(0);
+    assert!(is_for_new_grant(&world.asked[0].request.ask));
 }

@@ -1,6 +1,6 @@
 //! What lets the log refuse a late copy, and requests that are sent again.
 
-use super::background_cleanup::{servers_are_away, servers_are_back};
+use super::background_cleanup::{make_reachable, make_unreachable};
 use super::*;
 use crate::base::limits::KEY_RETRY_MAX;
 
@@ -24,8 +24,8 @@ fn push() -> ClientCall {
 #[test]
 fn a_late_request_is_repeated_at_once_with_the_index_of_the_refusal() {
     for want in [push(), acquire(LEASE, 0)] {
-        let mut world = World::plain();
-        world.want(want);
+        let mut world = World::without_session();
+        world.call(want);
         let first = world.answer(&late(41));
         assert_eq!(first.timing.sent_after, Some(Slot::new(0)));
         let second = &world.asked[0].request;
@@ -36,46 +36,49 @@ fn a_late_request_is_repeated_at_once_with_the_index_of_the_refusal() {
 
 #[test]
 fn a_refusal_without_a_new_index_causes_no_busy_loop() {
-    let mut world = World::plain();
-    world.want(push());
+    let mut world = World::without_session();
+    world.call(push());
     world.answer(&late(0));
     assert!(world.asked.is_empty());
-    world.pass(1_000);
+    world.advance(1_000);
     assert_eq!(world.asked.len(), 1);
 }
 
 #[test]
 fn the_index_of_the_last_answer_outlasts_the_connection() {
-    let mut world = World::plain();
-    world.want(acquire(LEASE, 0));
+    let mut world = World::without_session();
+    world.call(acquire(LEASE, 0));
     world.answer(&granted(LEASE));
-    world.server_dies();
-    world.want(push());
+    world.fail_over();
+    world.call(push());
     assert_eq!(world.asked[0].request.timing.sent_after, Some(Slot::new(9)));
 }
 
 #[test]
 fn a_change_is_not_repeated_when_its_key_may_be_forgotten() {
-    let mut world = World::of(Settings {
+    let mut world = World::from_settings(Settings {
         patience: Duration::from_secs(600),
         ..settings(2, None)
     });
-    let call = world.want(push());
-    servers_are_away(&mut world);
-    world.pass(KEY_RETRY_MAX.as_secs() * 1_000);
-    servers_are_back(&mut world);
+    let call = world.call(push());
+    make_unreachable(&mut world);
+    world.advance(KEY_RETRY_MAX.as_secs() * 1_000);
+    make_reachable(&mut world);
     assert!(world.asked.is_empty());
-    assert_eq!(failed(&world, call), Some(&Failed::TimedOut { sent: true }));
+    assert_eq!(
+        failure_of(&world, call),
+        Some(&Failed::TimedOut { sent: true })
+    );
 }
 
 #[test]
 fn a_shorter_ttl_names_the_last_renewal_that_was_answered() {
-    let mut world = World::plain();
-    world.want(acquire(LEASE, 0));
+    let mut world = World::without_session();
+    world.call(acquire(LEASE, 0));
     world.answer(&granted(LEASE));
     for (follows, renewal) in [(Some(0), Some(5)), (Some(5), None), (None, None)] {
         let (proof, ttl_ms) = (proof(None), Some(2_000));
-        world.want(ClientCall::Ask(ClientRequest::Renew { proof, ttl_ms }));
+        world.call(ClientCall::Ask(ClientRequest::Renew { proof, ttl_ms }));
         let answer = Answer::Renewed {
             fence: FENCE,
             ttl_ms: 2_000,
@@ -90,23 +93,23 @@ fn a_shorter_ttl_names_the_last_renewal_that_was_answered() {
 /// Two tasks claim one lock, the connection breaks, and one of them gives up.
 #[test]
 fn a_claim_that_was_sent_keeps_its_identity_and_its_first_time() {
-    for make in [World::plain, World::session] {
+    for make in [World::without_session, World::with_session] {
         let mut world = make();
-        let calls = [(); 2].map(|()| world.want(acquire(LEASE, 60_000)));
+        let calls = [(); 2].map(|()| world.call(acquire(LEASE, 60_000)));
         let kept = world.asked[0].request.client;
-        servers_are_away(&mut world);
-        world.pass(1_000);
+        make_unreachable(&mut world);
+        world.advance(1_000);
         world.step(Input::Abandon { call: calls[1] });
-        servers_are_back(&mut world);
-        world.answer_keeping();
-        let claims = world.asked_for(is_claim);
+        make_reachable(&mut world);
+        world.answer_keep_alives();
+        let claims = world.open_requests(is_claim);
         world.reply(
             claims[claims.len() - 1].number,
             &refused(Refusal::Cancelled),
         );
         assert_eq!(claims[0].request.client, kept);
         world.reply(claims[0].number, &granted(LEASE));
-        let until = world.client.belief(FENCE).flatten().unwrap();
+        let until = world.client.valid_until(FENCE).flatten().unwrap();
         assert_eq!(until.since(BEGAN).as_millis(), 11_988);
     }
 }

@@ -8,12 +8,12 @@ use crate::node::output::NotReady;
 fn a_server_without_a_quorum_is_left_at_once() {
     let not_ready = Failure::NotReady(NotReady::OnlyVotes);
     for failure in [Failure::NoQuorum, Failure::Unknown, not_ready] {
-        let mut world = World::plain();
-        let call = world.want(acquire(LEASE, 0));
+        let mut world = World::without_session();
+        let call = world.call(acquire(LEASE, 0));
         let first = world.asked[0].request.client;
         world.answer(&Reply::Failed(failure));
         assert_eq!(world.servers.len(), 2);
-        world.pass(200);
+        world.advance(200);
         assert_eq!(world.answer(&granted(LEASE)).client, first);
         assert!(is_ok(&world.heard[0], call));
     }
@@ -24,9 +24,9 @@ fn a_server_without_a_quorum_is_left_at_once() {
 #[test]
 fn the_only_address_is_dialed_again_when_its_server_has_no_quorum() {
     let mut world = World::new(1, None);
-    let call = world.want(acquire(LEASE, 0));
+    let call = world.call(acquire(LEASE, 0));
     world.answer(&Reply::Failed(Failure::NoQuorum));
-    world.pass(200);
+    world.advance(200);
     assert_eq!(world.servers, [0, 0], "another connection");
     world.answer(&granted(LEASE));
     assert!(is_ok(&world.heard[0], call));
@@ -35,15 +35,15 @@ fn the_only_address_is_dialed_again_when_its_server_has_no_quorum() {
 #[test]
 fn a_server_that_stays_full_is_left() {
     for failure in [Failure::Busy, Failure::DiskFull] {
-        let mut world = World::plain();
-        world.want(acquire(LEASE, 0));
+        let mut world = World::without_session();
+        world.call(acquire(LEASE, 0));
         let mut refuse_for = |ms| {
             for _ in 0..ms / 10 {
                 let asked = core::mem::take(&mut world.asked);
                 for asked in asked {
                     world.reply(asked.number, &Reply::Failed(failure.clone()));
                 }
-                world.pass(10);
+                world.advance(10);
             }
             world.servers.len()
         };
@@ -55,12 +55,12 @@ fn a_server_that_stays_full_is_left() {
 /// It can't take more on one connection, but answers the other requests.
 #[test]
 fn a_server_that_is_too_full_for_some_is_kept() {
-    let mut world = World::plain();
+    let mut world = World::without_session();
     for _ in 0..300 {
-        world.want(ClientCall::Ask(ClientRequest::Read(Query::Inspect {
+        world.call(ClientCall::Ask(ClientRequest::Read(Query::Inspect {
             key: path(),
         })));
-        world.want(ClientCall::Ask(ClientRequest::Read(Query::Inspect {
+        world.call(ClientCall::Ask(ClientRequest::Read(Query::Inspect {
             key: path(),
         })));
         while let Some(asked) = world.asked.pop() {
@@ -69,7 +69,7 @@ fn a_server_that_is_too_full_for_some_is_kept() {
             let bad = refused(Refusal::NotHeld);
             world.reply(asked.number, if is_even { &busy } else { &bad });
         }
-        world.pass(10);
+        world.advance(10);
     }
     assert_eq!(world.servers.len(), 1);
 }
@@ -77,16 +77,16 @@ fn a_server_that_is_too_full_for_some_is_kept() {
 #[test]
 fn no_server_gets_all_of_the_patience() {
     for patience in [3_000, 30_000] {
-        let mut world = World::of(Settings {
+        let mut world = World::from_settings(Settings {
             patience: Duration::from_millis(patience),
             ..settings(2, None)
         });
-        world.want(ClientCall::Ask(ClientRequest::Read(Query::Inspect {
+        world.call(ClientCall::Ask(ClientRequest::Read(Query::Inspect {
             key: path(),
         })));
-        world.pass(patience / 3 - 1);
+        world.advance(patience / 3 - 1);
         assert_eq!(world.servers.len(), 1);
-        world.pass(1);
+        world.advance(1);
         assert_eq!(
             world.servers.len(),
             2,
@@ -98,9 +98,9 @@ fn no_server_gets_all_of_the_patience() {
 
 #[test]
 fn many_queries_without_a_quorum_are_no_storm() {
-    let mut world = World::plain();
+    let mut world = World::without_session();
     for _ in 0..100 {
-        world.want(ClientCall::Ask(ClientRequest::Read(Query::Inspect {
+        world.call(ClientCall::Ask(ClientRequest::Read(Query::Inspect {
             key: path(),
         })));
     }
@@ -108,7 +108,7 @@ fn many_queries_without_a_quorum_are_no_storm() {
         while !world.asked.is_empty() {
             world.answer(&Reply::Failed(Failure::NoQuorum));
         }
-        world.pass(10);
+        world.advance(10);
     }
     let made = world.servers.len();
     assert!((4..=20).contains(&made), "{made} connections in 10 s");
@@ -116,11 +116,11 @@ fn many_queries_without_a_quorum_are_no_storm() {
 
 #[test]
 fn a_connection_that_lasted_has_not_failed() {
-    let mut world = World::plain();
+    let mut world = World::without_session();
     for _ in 0..20 {
-        world.pass(6_000);
+        world.advance(6_000);
         let made = world.servers.len();
-        world.server_dies();
+        world.fail_over();
         assert_eq!(
             world.servers.len(),
             made + 1,

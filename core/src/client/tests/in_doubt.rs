@@ -4,8 +4,8 @@ use super::*;
 use crate::node::output::NotReady;
 use crate::wire::codes::Outcome;
 
-fn is_doubted(world: &World, call: CallId) -> bool {
-    match failed(world, call) {
+fn is_in_doubt(world: &World, call: CallId) -> bool {
+    match failure_of(world, call) {
         Some(Failed::TimedOut { sent }) => *sent,
         other => panic!("{other:?}"),
     }
@@ -13,46 +13,46 @@ fn is_doubted(world: &World, call: CallId) -> bool {
 
 #[test]
 fn what_every_server_refused_to_begin_did_not_happen() {
-    let mut world = World::plain();
-    let call = world.want(acquire(LEASE, 0));
+    let mut world = World::without_session();
+    let call = world.call(acquire(LEASE, 0));
     for _ in 0..40 {
         if !world.asked.is_empty() {
             world.answer(&Reply::Failed(Failure::NoQuorum));
         }
-        world.pass(1_000);
+        world.advance(1_000);
     }
-    assert!(!is_doubted(&world, call));
-    assert!(world.client.is_settled(), "nothing is to be settled");
+    assert!(!is_in_doubt(&world, call));
+    assert!(world.client.is_idle(), "nothing is to be settled");
 }
 
 #[test]
 fn no_later_refusal_takes_back_that_an_answer_was_lost() {
     for said in [None, Some(Reply::Failed(Failure::Unknown))] {
-        let mut world = World::plain();
-        let call = world.want(acquire(LEASE, 0));
+        let mut world = World::without_session();
+        let call = world.call(acquire(LEASE, 0));
         match said {
             Some(said) => drop(world.answer(&said)),
-            None => world.server_dies(),
+            None => world.fail_over(),
         }
         for _ in 0..40 {
             if !world.asked.is_empty() {
                 world.answer(&Reply::Failed(Failure::NoQuorum));
             }
-            world.pass(1_000);
+            world.advance(1_000);
         }
-        assert!(is_doubted(&world, call));
-        assert!(!world.client.is_settled(), "it is to be settled");
+        assert!(is_in_doubt(&world, call));
+        assert!(!world.client.is_idle(), "it is to be settled");
     }
 }
 
 #[test]
 fn only_the_log_can_say_that_a_doubtful_request_did_nothing() {
     let outcome = |reply: Reply| {
-        let mut world = World::plain();
-        let call = world.want(acquire(LEASE, 0));
-        world.server_dies();
+        let mut world = World::without_session();
+        let call = world.call(acquire(LEASE, 0));
+        world.fail_over();
         world.answer(&reply);
-        match failed(&world, call) {
+        match failure_of(&world, call) {
             Some(Failed::Rejected(no)) => no.outcome,
             other => panic!("{other:?}"),
         }
@@ -66,32 +66,32 @@ fn only_the_log_can_say_that_a_doubtful_request_did_nothing() {
 /// The time is longer than the log keeps the answer to a request.
 #[test]
 fn a_refusal_that_comes_very_late_speaks_of_the_last_try_alone() {
-    let mut world = World::of(Settings {
+    let mut world = World::from_settings(Settings {
         patience: Duration::from_secs(600),
         ..settings(2, None)
     });
-    let call = world.want(acquire(LEASE, 0));
+    let call = world.call(acquire(LEASE, 0));
     world.unreachable = true;
-    world.server_dies();
-    world.pass(70_000);
+    world.fail_over();
+    world.advance(70_000);
     world.unreachable = false;
-    world.pass(3_000);
+    world.advance(3_000);
     world.answer(&refused(Refusal::Held { by: vec![] }));
-    match failed(&world, call) {
+    match failure_of(&world, call) {
         Some(Failed::Rejected(no)) => assert_eq!(no.outcome, Outcome::Unknown),
         other => panic!("{other:?}"),
     }
 }
 
 /// Refuses each attempt of `call`, and returns what the user is told in the end.
-fn told_after(world: &mut World, call: CallId, failure: &Failure) -> Option<Failed> {
+fn failure_after_refusals(world: &mut World, call: CallId, failure: &Failure) -> Option<Failed> {
     for _ in 0..40 {
         if !world.asked.is_empty() {
             world.answer(&Reply::Failed(failure.clone()));
         }
-        world.pass(1_000);
+        world.advance(1_000);
     }
-    failed(world, call).cloned()
+    failure_of(world, call).cloned()
 }
 
 #[test]
@@ -106,9 +106,9 @@ fn the_user_hears_why_every_server_put_it_off() {
         Failure::TooFast,
         Failure::Busy,
     ] {
-        for mut world in [World::plain(), World::new(2, Some(10_000))] {
-            let call = world.want(acquire(LEASE, 0));
-            match told_after(&mut world, call, &failure) {
+        for mut world in [World::without_session(), World::new(2, Some(10_000))] {
+            let call = world.call(acquire(LEASE, 0));
+            match failure_after_refusals(&mut world, call, &failure) {
                 Some(Failed::Rejected(no)) => {
                     assert_eq!(no.text, format!("{failure}"));
                     assert_eq!(no.outcome, Outcome::NotApplied);
@@ -121,10 +121,10 @@ fn the_user_hears_why_every_server_put_it_off() {
 
 #[test]
 fn a_refusal_says_of_an_earlier_try_that_it_may_have_happened() {
-    let mut world = World::plain();
-    let call = world.want(acquire(LEASE, 0));
-    world.server_dies();
-    match told_after(&mut world, call, &Failure::DiskFull) {
+    let mut world = World::without_session();
+    let call = world.call(acquire(LEASE, 0));
+    world.fail_over();
+    match failure_after_refusals(&mut world, call, &Failure::DiskFull) {
         Some(Failed::Rejected(no)) => {
             assert_eq!(no.outcome, Outcome::Unknown);
             assert!(
@@ -138,13 +138,13 @@ fn a_refusal_says_of_an_earlier_try_that_it_may_have_happened() {
 
 #[test]
 fn a_server_that_falls_silent_after_a_refusal_did_not_answer() {
-    let mut world = World::plain();
-    let call = world.want(acquire(LEASE, 0));
+    let mut world = World::without_session();
+    let call = world.call(acquire(LEASE, 0));
     world.answer(&Reply::Failed(Failure::Busy));
-    world.pass(1_000);
+    world.advance(1_000);
     assert!(!world.asked.is_empty(), "it asks again");
     world.unreachable = true;
-    world.server_dies();
-    world.pass(40_000);
-    assert!(is_doubted(&world, call));
+    world.fail_over();
+    world.advance(40_000);
+    assert!(is_in_doubt(&world, call));
 }

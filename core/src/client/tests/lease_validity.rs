@@ -8,48 +8,48 @@ use proptest::prelude::*;
 
 #[test]
 fn a_deadline_counts_from_the_send_and_not_from_the_answer() {
-    let mut world = World::plain();
-    world.want(acquire(LEASE, 0));
-    world.pass(1_000);
+    let mut world = World::without_session();
+    world.call(acquire(LEASE, 0));
+    world.advance(1_000);
     world.answer(&granted(LEASE));
     // 12 s, minus a thousandth, minus the second that the answer took.
-    assert_eq!(world.believes_ms(), Some(10_988));
+    assert_eq!(world.validity_ms(), Some(10_988));
 }
 
 #[test]
 fn a_deadline_counts_from_the_first_send_of_the_request_that_was_repeated() {
-    let mut world = World::plain();
-    world.want(acquire(LEASE, 0));
+    let mut world = World::without_session();
+    world.call(acquire(LEASE, 0));
     let first = world.asked[0].request.client;
-    world.pass(1_000);
-    world.server_dies();
-    world.pass(1_000);
+    world.advance(1_000);
+    world.fail_over();
+    world.advance(1_000);
     assert_eq!(world.asked[0].request.client, first, "the same id");
     world.answer(&granted(LEASE));
-    assert_eq!(world.believes_ms(), Some(9_988));
+    assert_eq!(world.validity_ms(), Some(9_988));
 }
 
 #[test]
 fn a_replayed_grant_extends_nothing() {
-    let mut world = World::plain();
-    world.want(acquire(LEASE, 0));
-    world.pass(3_000);
-    world.server_dies();
+    let mut world = World::without_session();
+    world.call(acquire(LEASE, 0));
+    world.advance(3_000);
+    world.fail_over();
     let replayed = Grant {
         replayed: true,
         remaining_ms: Some(12_000),
         ..grant(LEASE)
     };
     world.answer(&decided(Answer::Granted(replayed), Some(TOKEN)));
-    assert_eq!(world.believes_ms(), Some(8_988));
+    assert_eq!(world.validity_ms(), Some(8_988));
 }
 
 #[test]
 fn every_renewal_is_a_request_of_its_own() {
-    let mut world = World::plain();
-    world.want(acquire(LEASE, 0));
+    let mut world = World::without_session();
+    world.call(acquire(LEASE, 0));
     world.answer(&granted(LEASE));
-    world.pass(4_000);
+    world.advance(4_000);
     assert!(matches!(
         world.asked[0].request.ask,
         ClientRequest::Renew { .. }
@@ -57,84 +57,84 @@ fn every_renewal_is_a_request_of_its_own() {
     assert_eq!(world.asked[0].request.client, command::RetryIdentity::None);
     // The request is lost with the server. The next server gets a new one, and its answer counts
     // from that.
-    world.pass(1_000);
-    world.server_dies();
+    world.advance(1_000);
+    world.fail_over();
     world.answer(&renewed(12_000));
-    assert_eq!(world.believes_ms(), Some(11_988));
+    assert_eq!(world.validity_ms(), Some(11_988));
 }
 
 #[test]
 fn a_renewal_by_the_user_that_is_repeated_counts_from_its_last_try() {
-    let mut world = World::plain();
-    world.want(acquire(LEASE, 0));
+    let mut world = World::without_session();
+    world.call(acquire(LEASE, 0));
     world.answer(&granted(LEASE));
     let proof = proof(None);
     let ttl_ms = None;
-    let call = world.want(ClientCall::Ask(ClientRequest::Renew { proof, ttl_ms }));
-    world.pass(1_000);
-    world.server_dies();
-    world.take_heard();
+    let call = world.call(ClientCall::Ask(ClientRequest::Renew { proof, ttl_ms }));
+    world.advance(1_000);
+    world.fail_over();
+    world.take_outputs();
     world.answer(&renewed(12_000));
-    assert_eq!(world.believes_ms(), Some(11_988));
+    assert_eq!(world.validity_ms(), Some(11_988));
     assert!(is_ok(&world.heard[0], call));
 }
 
 #[test]
 fn a_shorter_ttl_is_believed_when_it_is_sent() {
-    let mut world = World::plain();
-    world.want(acquire(LEASE, 0));
+    let mut world = World::without_session();
+    world.call(acquire(LEASE, 0));
     world.answer(&granted(LEASE));
     let proof = proof(None);
     let ttl_ms = Some(2_000);
-    world.want(ClientCall::Ask(ClientRequest::Renew { proof, ttl_ms }));
-    assert_eq!(world.believes_ms(), Some(1_998));
+    world.call(ClientCall::Ask(ClientRequest::Renew { proof, ttl_ms }));
+    assert_eq!(world.validity_ms(), Some(1_998));
 }
 
 /// A lock delay protects a client that still works under a lock that it lost. An early release
 /// would end that protection.
 #[test]
 fn a_lock_with_a_delay_is_given_back_when_that_is_over() {
-    let mut world = World::plain();
+    let mut world = World::without_session();
     let delayed = Grant {
         delay_ms: 5_000,
         ..grant(LEASE)
     };
-    world.want(acquire(LEASE, 0));
+    world.call(acquire(LEASE, 0));
     world.answer(&decided(Answer::Granted(delayed), Some(TOKEN)));
-    world.pass(11_987);
-    assert!(world.client.belief(FENCE).is_some());
+    world.advance(11_987);
+    assert!(world.client.valid_until(FENCE).is_some());
     let gives_back = |world: &World| {
         let mut asked = world.asked.iter().map(|asked| &asked.request.ask);
         asked.any(|ask| matches!(ask, ClientRequest::Release { .. }))
     };
-    world.pass(5_000);
-    assert_eq!(world.take_heard().last(), Some(&lost(Loss::Time)));
+    world.advance(5_000);
+    assert_eq!(world.take_outputs().last(), Some(&lost(Loss::Time)));
     assert!(!gives_back(&world));
-    world.pass(1);
+    world.advance(1);
     assert!(gives_back(&world));
 }
 
 #[test]
 fn the_user_is_warned_then_told_and_the_lock_given_back() {
-    let mut world = World::plain();
-    world.want(acquire(LEASE, 0));
+    let mut world = World::without_session();
+    world.call(acquire(LEASE, 0));
     world.answer(&granted(LEASE));
-    world.take_heard();
+    world.take_outputs();
     world.unreachable = true;
-    world.server_dies();
-    world.pass(7_900);
-    assert_eq!(world.take_heard(), []);
-    world.pass(100);
+    world.fail_over();
+    world.advance(7_900);
+    assert_eq!(world.take_outputs(), []);
+    world.advance(100);
     let news = GrantEvent::Jeopardy;
-    assert_eq!(world.take_heard(), [Output::Grant { fence: FENCE, news }]);
-    world.pass(3_987);
-    assert_eq!(world.take_heard(), []);
-    world.pass(1);
-    assert_eq!(world.take_heard(), [lost(Loss::Time)]);
-    assert_eq!(world.client.belief(FENCE), None);
+    assert_eq!(world.take_outputs(), [Output::Grant { fence: FENCE, news }]);
+    world.advance(3_987);
+    assert_eq!(world.take_outputs(), []);
+    world.advance(1);
+    assert_eq!(world.take_outputs(), [lost(Loss::Time)]);
+    assert_eq!(world.client.valid_until(FENCE), None);
     // When a server is back, the client releases the grant, which it no longer relies on.
     world.unreachable = false;
-    world.pass(3_000);
+    world.advance(3_000);
     assert!(
         matches!(&world.asked[0].request.ask, ClientRequest::Release { proof, all: true } if proof.fence == FENCE)
     );
@@ -142,12 +142,12 @@ fn the_user_is_warned_then_told_and_the_lock_given_back() {
 
 #[test]
 fn a_released_lock_is_not_believed_in_from_the_send_on() {
-    let mut world = World::plain();
-    world.want(acquire(LEASE, 0));
+    let mut world = World::without_session();
+    world.call(acquire(LEASE, 0));
     world.answer(&granted(LEASE));
-    world.want(ClientCall::Release { fence: FENCE });
-    assert_eq!(world.client.belief(FENCE), None, "before any answer");
-    let again = world.want(ClientCall::Release { fence: FENCE });
+    world.call(ClientCall::Release { fence: FENCE });
+    assert_eq!(world.client.valid_until(FENCE), None, "before any answer");
+    let again = world.call(ClientCall::Release { fence: FENCE });
     let result = Err(Failed::NotMine(FENCE));
     let expected = Output::Answer {
         call: again,
@@ -158,64 +158,64 @@ fn a_released_lock_is_not_believed_in_from_the_send_on() {
 
 #[test]
 fn a_forgotten_grant_is_neither_renewed_nor_given_back() {
-    let mut world = World::plain();
-    world.want(acquire(LEASE, 0));
+    let mut world = World::without_session();
+    world.call(acquire(LEASE, 0));
     world.answer(&granted(LEASE));
-    world.take_heard();
+    world.take_outputs();
     world.step(Input::Forget { fence: FENCE });
-    world.pass(60_000);
+    world.advance(60_000);
     assert!(world.asked.is_empty());
-    assert_eq!(world.take_heard(), []);
+    assert_eq!(world.take_outputs(), []);
 }
 
 #[test]
 fn a_lease_that_was_waited_for_is_renewed_before_it_is_handed_out() {
-    let mut world = World::plain();
-    let call = world.want(acquire(LEASE, 60_000));
+    let mut world = World::without_session();
+    let call = world.call(acquire(LEASE, 60_000));
     let number = world.asked.remove(0).number;
     let ticket = TicketId::new(1);
     let position = 1;
     world.reply(number, &decided(Answer::Queued { ticket, position }, None));
-    world.pass(25_000);
+    world.advance(25_000);
     world.reply(number, &granted(LEASE));
     // Counted from its first send, the grant would have expired already. It must not be counted
     // from its answer.
-    assert_eq!(world.take_heard(), []);
-    world.pass(300);
+    assert_eq!(world.take_outputs(), []);
+    world.advance(300);
     world.answer(&renewed(12_000));
-    let heard = world.take_heard();
+    let heard = world.take_outputs();
     assert!(is_ok(&heard[0], call));
-    assert_eq!(world.believes_ms(), Some(11_688));
+    assert_eq!(world.validity_ms(), Some(11_688));
 }
 
 #[test]
 fn a_grant_that_can_not_be_renewed_is_never_handed_out() {
-    let mut world = World::plain();
-    let call = world.want(acquire(LEASE, 60_000));
-    world.pass(25_000);
+    let mut world = World::without_session();
+    let call = world.call(acquire(LEASE, 60_000));
+    world.advance(25_000);
     world.answer(&granted(LEASE));
     world.answer(&refused(Refusal::NotHeld));
     let result = Err(Failed::TooLate);
-    assert_eq!(world.take_heard(), [Output::Answer { call, result }]);
+    assert_eq!(world.take_outputs(), [Output::Answer { call, result }]);
 }
 
 #[test]
 fn a_sessions_grants_live_by_the_send_of_its_last_answered_keep_alive() {
-    let mut world = World::session();
-    world.want(acquire(Lifetime::Session, 0));
+    let mut world = World::with_session();
+    world.call(acquire(Lifetime::Session, 0));
     world.answer(&granted_in_session(Lifetime::Session));
-    assert_eq!(world.believes_ms(), Some(9_990));
-    world.pass(3_334);
+    assert_eq!(world.validity_ms(), Some(9_990));
+    world.advance(3_334);
     assert!(matches!(
         world.asked[0].request.ask,
         ClientRequest::KeepAlive { .. }
     ));
-    world.pass(1_000);
-    world.answer(&kept());
-    assert_eq!(world.believes_ms(), Some(8_989), "and not from the answer");
+    world.advance(1_000);
+    world.answer(&kept_alive());
+    assert_eq!(world.validity_ms(), Some(8_989), "and not from the answer");
 }
 
-fn kept_without(taken: &[Fence]) -> Reply {
+fn kept_alive_without(taken: &[Fence]) -> Reply {
     let taken = taken.iter().map(|fence| TakenGrant {
         fence: *fence,
         remaining_ms: 0,
@@ -230,37 +230,37 @@ fn kept_without(taken: &[Fence]) -> Reply {
 
 #[test]
 fn what_an_operator_took_from_a_session_is_not_believed_in_any_more() {
-    let mut world = World::session();
-    world.want(acquire(Lifetime::Session, 0));
+    let mut world = World::with_session();
+    world.call(acquire(Lifetime::Session, 0));
     world.answer(&granted_in_session(Lifetime::Session));
-    world.pass(3_334);
-    world.take_heard();
-    world.answer(&kept_without(&[FENCE]));
-    assert_eq!(world.take_heard(), [lost(Loss::Taken)]);
-    assert_eq!(world.client.belief(FENCE), None);
+    world.advance(3_334);
+    world.take_outputs();
+    world.answer(&kept_alive_without(&[FENCE]));
+    assert_eq!(world.take_outputs(), [lost(Loss::Taken)]);
+    assert_eq!(world.client.valid_until(FENCE), None);
     // Each answer says so again, but the user is told once.
-    world.pass(3_334);
-    world.answer(&kept_without(&[FENCE]));
-    assert_eq!(world.take_heard(), []);
+    world.advance(3_334);
+    world.answer(&kept_alive_without(&[FENCE]));
+    assert_eq!(world.take_outputs(), []);
 }
 
 #[test]
 fn a_grant_whose_answer_comes_after_it_was_taken_is_never_handed_out() {
-    let mut world = World::session();
-    let call = world.want(acquire(Lifetime::Session, 60_000));
+    let mut world = World::with_session();
+    let call = world.call(acquire(Lifetime::Session, 60_000));
     let claim = world.asked.remove(0).number;
-    world.pass(3_334);
-    world.answer(&kept_without(&[FENCE]));
-    world.take_heard();
+    world.advance(3_334);
+    world.answer(&kept_alive_without(&[FENCE]));
+    world.take_outputs();
     world.reply(claim, &granted_in_session(Lifetime::Session));
     let result = Err(Failed::TooLate);
-    assert_eq!(world.take_heard(), [Output::Answer { call, result }]);
-    assert_eq!(world.client.belief(FENCE), None);
+    assert_eq!(world.take_outputs(), [Output::Answer { call, result }]);
+    assert_eq!(world.client.valid_until(FENCE), None);
 }
 
 #[test]
 fn a_client_that_takes_a_grant_names_the_request_so_that_a_retry_is_recognized() {
-    let mut world = World::plain();
+    let mut world = World::without_session();
     let force = Force {
         key: path(),
         fence: FENCE,
@@ -270,12 +270,12 @@ fn a_client_that_takes_a_grant_names_the_request_so_that_a_retry_is_recognized()
             reason: "the host is gone".into(),
         },
     };
-    let call = world.want(ClientCall::Ask(ClientRequest::Force(force.clone())));
+    let call = world.call(ClientCall::Ask(ClientRequest::Force(force.clone())));
     let asked = world.asked[0].request.clone();
     assert_eq!(asked.ask, ClientRequest::Force(force));
     assert!(matches!(asked.client, command::RetryIdentity::Key(_)));
-    world.pass(1_000);
-    world.server_dies();
+    world.advance(1_000);
+    world.fail_over();
     assert_eq!(world.asked[0].request, asked, "the same request");
     let answer = Answer::Forced {
         fence: FENCE,
@@ -284,12 +284,12 @@ fn a_client_that_takes_a_grant_names_the_request_so_that_a_retry_is_recognized()
         hard: true,
     };
     world.answer(&decided(answer, None));
-    assert!(is_ok(&world.take_heard()[0], call));
+    assert!(is_ok(&world.take_outputs()[0], call));
 }
 
 #[test]
 fn a_reason_that_is_too_long_is_refused_and_not_cut() {
-    let mut world = World::plain();
+    let mut world = World::without_session();
     let kill = Kill {
         session: SESSION,
         cause: Cause {
@@ -297,7 +297,7 @@ fn a_reason_that_is_too_long_is_refused_and_not_cut() {
             reason: "x".repeat(256),
         },
     };
-    world.want(ClientCall::Ask(ClientRequest::Kill(kill)));
+    world.call(ClientCall::Ask(ClientRequest::Kill(kill)));
     assert!(world.asked.is_empty());
     let heard = &world.heard[0];
     assert!(
@@ -307,32 +307,32 @@ fn a_reason_that_is_too_long_is_refused_and_not_cut() {
 
 #[test]
 fn a_keep_alive_that_is_not_answered_is_sent_again_elsewhere_and_counts_anew() {
-    let mut world = World::session();
-    world.want(acquire(Lifetime::Session, 0));
+    let mut world = World::with_session();
+    world.call(acquire(Lifetime::Session, 0));
     world.answer(&granted_in_session(Lifetime::Session));
-    world.pass(3_334);
+    world.advance(3_334);
     assert_eq!(world.servers.len(), 1);
-    world.pass(1_700); // a sixth of the ttl without an answer, though pings are answered
+    world.advance(1_700); // a sixth of the ttl without an answer, though pings are answered
     assert_eq!(world.servers.len(), 2);
     let resumed = world.answer(&Reply::Resumed);
     let (session, secret) = (SESSION, SECRET);
     assert_eq!(resumed.ask, ClientRequest::Resume { session, secret });
-    world.answer(&kept());
-    let believed = world.believes_ms().unwrap();
+    world.answer(&kept_alive());
+    let believed = world.validity_ms().unwrap();
     assert!((9_950..=9_990).contains(&believed), "{believed}");
 }
 
 #[test]
 fn a_session_grant_is_handed_out_only_while_the_session_is_believed_in() {
-    let mut world = World::session();
-    let call = world.want(acquire(Lifetime::Session, 60_000));
+    let mut world = World::with_session();
+    let call = world.call(acquire(Lifetime::Session, 60_000));
     let claim = world.asked.remove(0).number;
     world.unreachable = true;
-    world.server_dies();
-    world.pass(11_000);
-    world.take_heard();
+    world.fail_over();
+    world.advance(11_000);
+    world.take_outputs();
     world.unreachable = false;
-    world.pass(2_500);
+    world.advance(2_500);
     world.answer(&Reply::Resumed);
     assert!(claim > 0);
     // The claim is repeated and the session kept alive. The grant comes first.
@@ -342,19 +342,19 @@ fn a_session_grant_is_handed_out_only_while_the_session_is_believed_in() {
         .position(|one| matches!(one.request.ask, ClientRequest::Acquire(_)));
     let claim = world.asked.remove(claim.unwrap()).number;
     world.reply(claim, &granted_in_session(Lifetime::Session));
-    assert_eq!(world.take_heard(), [], "the session's time was over");
-    world.answer(&kept());
+    assert_eq!(world.take_outputs(), [], "the session's time was over");
+    world.answer(&kept_alive());
     assert!(is_ok(&world.heard[0], call));
 }
 
 #[test]
 fn a_session_that_is_gone_takes_everything_with_it() {
-    let mut world = World::session();
-    world.want(acquire(Lifetime::Session, 0));
+    let mut world = World::with_session();
+    world.call(acquire(Lifetime::Session, 0));
     world.answer(&granted_in_session(Lifetime::Session));
-    let call = world.want(acquire(Lifetime::Session, 60_000));
-    world.pass(3_334);
-    world.take_heard();
+    let call = world.call(acquire(Lifetime::Session, 60_000));
+    world.advance(3_334);
+    world.take_outputs();
     world.asked.remove(0);
     world.answer(&refused(Refusal::SessionGone));
     let result = Err(Failed::SessionLost);
@@ -363,7 +363,7 @@ fn a_session_that_is_gone_takes_everything_with_it() {
         lost(Loss::Session),
         Output::Answer { call, result },
     ];
-    assert_eq!(world.take_heard(), expected);
+    assert_eq!(world.take_outputs(), expected);
     // The client opens another session.
     assert!(matches!(
         world.asked[0].request.ask,
@@ -373,36 +373,36 @@ fn a_session_that_is_gone_takes_everything_with_it() {
 
 #[test]
 fn a_client_is_told_that_an_operator_ended_its_session() {
-    let mut world = World::session();
-    world.want(acquire(Lifetime::Session, 0));
+    let mut world = World::with_session();
+    world.call(acquire(Lifetime::Session, 0));
     world.answer(&granted_in_session(Lifetime::Session));
-    world.pass(3_334);
-    world.take_heard();
+    world.advance(3_334);
+    world.take_outputs();
     world.answer(&refused(Refusal::SessionKilled));
     let expected = [Output::SessionLost(Loss::Killed), lost(Loss::Killed)];
-    assert_eq!(world.take_heard(), expected);
+    assert_eq!(world.take_outputs(), expected);
 }
 
 #[test]
 fn a_static_lock_is_believed_in_for_ever() {
-    let mut world = World::plain();
-    world.want(acquire(Lifetime::Static, 0));
+    let mut world = World::without_session();
+    world.call(acquire(Lifetime::Static, 0));
     world.answer(&granted(Lifetime::Static));
     world.unreachable = true;
-    world.server_dies();
-    world.pass(100_000);
-    assert_eq!(world.client.belief(FENCE), Some(None));
+    world.fail_over();
+    world.advance(100_000);
+    assert_eq!(world.client.valid_until(FENCE), Some(None));
 }
 
 #[test]
 fn a_renewal_that_the_service_refuses_ends_the_belief_at_once() {
-    let mut world = World::plain();
-    world.want(acquire(LEASE, 0));
+    let mut world = World::without_session();
+    world.call(acquire(LEASE, 0));
     world.answer(&granted(LEASE));
-    world.take_heard();
-    world.pass(4_000);
+    world.take_outputs();
+    world.advance(4_000);
     world.answer(&refused(Refusal::NotHeld));
-    assert_eq!(world.take_heard(), [lost(Loss::Refused)]);
+    assert_eq!(world.take_outputs(), [lost(Loss::Refused)]);
 }
 
 proptest! {
@@ -417,7 +417,7 @@ proptest! {
         let million = 1_000_000_u128;
         // In real time, multiplied by a million: the client's slow clock, and the service's fast
         // one.
-        let client = lease_validity::trusted(ttl).as_nanos() * million * million / (million - u128::from(slow));
+        let client = lease_validity::safe_ttl(ttl).as_nanos() * million * million / (million - u128::from(slow));
         let service = ttl.as_nanos() * million * million / (million + u128::from(fast));
         prop_assert!(client <= service + million, "{client} {service}");
     }

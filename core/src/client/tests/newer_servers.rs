@@ -14,7 +14,7 @@ impl World {
         let number = self.asked.remove(0).number;
         let (link, connection) = self.connection.as_mut().unwrap();
         let (link, mut out) = (*link, BytesMut::new());
-        assert!(connection.reply(&config(), number, reply, &mut out));
+        assert!(connection.write_reply(&config(), number, reply, &mut out));
         let [high, low] = register.to_be_bytes();
         let at = out.windows(3).position(|three| three == [high, low, known]);
         out[at.expect("the answer sets it") + 2] = value;
@@ -24,10 +24,10 @@ impl World {
 }
 
 fn holder() -> World {
-    let mut world = World::plain();
-    world.want(acquire(LEASE, 0));
+    let mut world = World::without_session();
+    world.call(acquire(LEASE, 0));
     world.answer(&granted(LEASE));
-    world.take_heard();
+    world.take_outputs();
     world
 }
 
@@ -49,7 +49,7 @@ fn an_event_of_a_new_kind_is_stepped_over() {
         holder: Bytes::new(),
         cause: None,
     };
-    let call = world.want(ClientCall::Ask(ClientRequest::Watch(Watch {
+    let call = world.call(ClientCall::Ask(ClientRequest::Watch(Watch {
         what: Watched::Locks(EventQuery {
             of: Scope::Lock(path()),
             after: Some(moment(0)),
@@ -68,7 +68,7 @@ fn an_event_of_a_new_kind_is_stepped_over() {
         &Reply::Events { page, slot, stamp },
         (opcodes::EVENT, 12, 13),
     );
-    let heard = world.take_heard();
+    let heard = world.take_outputs();
     let [
         Output::Answer {
             call: of,
@@ -81,13 +81,13 @@ fn an_event_of_a_new_kind_is_stepped_over() {
     assert_eq!((*of, &page.transitions), (call, &vec![known]));
     assert!(page.is_cut, "its user asks how the lock is");
     assert_eq!(world.servers.len(), 1);
-    assert!(world.believes_ms().is_some());
+    assert!(world.validity_ms().is_some());
 }
 
 #[test]
 fn a_query_whose_answer_is_not_understood_fails_alone() {
     let mut world = holder();
-    let call = world.want(ClientCall::Ask(ClientRequest::Read(Query::Inspect {
+    let call = world.call(ClientCall::Ask(ClientRequest::Read(Query::Inspect {
         key: path(),
     })));
     let view = LockView {
@@ -113,7 +113,7 @@ fn a_query_whose_answer_is_not_understood_fails_alone() {
         &Reply::Lock { view, slot, stamp },
         (opcodes::LOCK_MODE, 1, 99),
     );
-    match failed(&world, call) {
+    match failure_of(&world, call) {
         Some(Failed::Rejected(no)) => assert_eq!(no.code, codes::UNSUPPORTED.number),
         other => panic!("{other:?}"),
     }

@@ -6,18 +6,18 @@ use crate::node::input::Query;
 use crate::query::{HolderView, Verdict};
 
 fn holder_of(life: Lifetime, renew: bool) -> World {
-    let mut world = World::plain();
+    let mut world = World::without_session();
     let ClientCall::Acquire { acquire, .. } = acquire(life, 0) else {
         panic!("it is one")
     };
-    world.want(ClientCall::Acquire { acquire, renew });
+    world.call(ClientCall::Acquire { acquire, renew });
     world.answer(&granted(life));
-    world.take_heard();
+    world.take_outputs();
     world.step(Input::Check { fence: FENCE });
     world
 }
 
-fn left(remaining_ms: Option<u64>) -> Reply {
+fn held_for(remaining_ms: Option<u64>) -> Reply {
     let held = HolderView {
         holder: Bytes::new(),
         mode: Mode::Exclusive,
@@ -52,25 +52,25 @@ fn a_lease_is_renewed_at_once() {
         world.asked[0].request.ask,
         ClientRequest::Renew { .. }
     ));
-    assert_eq!(world.take_heard(), [], "what is said is not believed");
+    assert_eq!(world.take_outputs(), [], "what is said is not believed");
     world.answer(&refused(Refusal::NotHeld));
-    assert_eq!(world.take_heard(), [lost(Loss::Refused)]);
+    assert_eq!(world.take_outputs(), [lost(Loss::Refused)]);
 }
 
 #[test]
 fn a_renewal_that_was_on_its_way_does_not_count() {
-    let mut world = World::plain();
-    world.want(acquire(LEASE, 0));
+    let mut world = World::without_session();
+    world.call(acquire(LEASE, 0));
     world.answer(&granted(LEASE));
-    world.pass(4_000);
+    world.advance(4_000);
     world.step(Input::Check { fence: FENCE });
     assert_eq!(world.asked.len(), 2);
-    let before = world.believes_ms();
+    let before = world.validity_ms();
     world.answer(&renewed(12_000));
-    assert_eq!(world.believes_ms(), before);
-    world.take_heard();
+    assert_eq!(world.validity_ms(), before);
+    world.take_outputs();
     world.answer(&refused(Refusal::NotHeld));
-    assert_eq!(world.take_heard(), [lost(Loss::Refused)]);
+    assert_eq!(world.take_outputs(), [lost(Loss::Refused)]);
 }
 
 /// A renewal would give them a ttl that the user did not request, or would fail.
@@ -78,17 +78,17 @@ fn a_renewal_that_was_on_its_way_does_not_count() {
 fn what_nothing_renews_is_looked_at() {
     for (life, renew, ms) in [(LEASE, false, Some(3_000)), (Lifetime::Static, true, None)] {
         let mut world = holder_of(life, renew);
-        let asked = world.answer(&left(ms)).ask;
+        let asked = world.answer(&held_for(ms)).ask;
         assert!(
             matches!(asked, ClientRequest::Read(Query::Verify(_))),
             "{asked:?}"
         );
-        assert_eq!(world.believes_ms(), ms.map(|ms| ms - 3));
+        assert_eq!(world.validity_ms(), ms.map(|ms| ms - 3));
         assert!(world.asked.is_empty(), "once is enough");
-        world.take_heard();
+        world.take_outputs();
         world.step(Input::Check { fence: FENCE });
         world.answer(&verdict(None));
-        assert_eq!(world.take_heard(), [lost(Loss::Refused)]);
+        assert_eq!(world.take_outputs(), [lost(Loss::Refused)]);
     }
 }
 
@@ -99,36 +99,36 @@ fn a_grant_that_is_converted_meanwhile_is_not_lost() {
     let looked = world.asked.remove(0);
     let parts = LockSet::one(path(), Mode::Exclusive);
     let (fence, wait_ms) = (FENCE, 0);
-    world.want(ClientCall::Convert {
+    world.call(ClientCall::Convert {
         fence,
         parts,
         wait_ms,
     });
     world.asked.insert(0, looked);
     world.answer(&verdict(None));
-    assert_eq!(world.take_heard(), []);
-    assert!(world.client.belief(FENCE).is_some());
+    assert_eq!(world.take_outputs(), []);
+    assert!(world.client.valid_until(FENCE).is_some());
 }
 
 #[test]
 fn a_session_is_kept_alive_at_once() {
-    let mut world = World::session();
-    world.want(acquire(Lifetime::Session, 0));
+    let mut world = World::with_session();
+    world.call(acquire(Lifetime::Session, 0));
     world.answer(&granted_in_session(Lifetime::Session));
-    world.take_heard();
+    world.take_outputs();
     world.step(Input::Check { fence: FENCE });
     let asked = world.answer(&refused(Refusal::SessionKilled)).ask;
     assert_eq!(asked, ClientRequest::KeepAlive { session: SESSION });
     let expected = [Output::SessionLost(Loss::Killed), lost(Loss::Killed)];
-    assert_eq!(world.take_heard(), expected);
+    assert_eq!(world.take_outputs(), expected);
 }
 
 /// The caller of a question has left, so the client may end.
 #[test]
 fn a_dropped_query_is_over() {
-    let mut world = World::plain();
-    let call = world.want(ClientCall::Ask(ClientRequest::Servers));
+    let mut world = World::without_session();
+    let call = world.call(ClientCall::Ask(ClientRequest::Servers));
     assert_eq!(world.client.calls.len(), 1);
     world.step(Input::Abandon { call });
-    assert!(world.client.is_settled());
+    assert!(world.client.is_idle());
 }

@@ -2,7 +2,7 @@
 
 use super::*;
 
-fn wanted() -> ClientCall {
+fn reentrant_acquire() -> ClientCall {
     match acquire(Lifetime::Session, 0) {
         ClientCall::Acquire { mut acquire, renew } => {
             acquire.reentrant = true;
@@ -31,27 +31,27 @@ fn released(entered: u32) -> Reply {
 }
 
 /// A client that has entered its lock twice.
-fn twice() -> World {
-    let mut world = World::session();
+fn entered_twice() -> World {
+    let mut world = World::with_session();
     for count in 1..=2 {
-        let call = world.want(wanted());
+        let call = world.call(reentrant_acquire());
         world.answer(&entered(count));
         assert!(world.heard.iter().any(|output| is_ok(output, call)));
-        world.take_heard();
+        world.take_outputs();
     }
     world
 }
 
 #[test]
 fn the_belief_ends_with_the_last_release() {
-    let mut world = twice();
-    world.want(ClientCall::Release { fence: FENCE });
-    assert!(world.believes_ms().is_some(), "once it is still held");
+    let mut world = entered_twice();
+    world.call(ClientCall::Release { fence: FENCE });
+    assert!(world.validity_ms().is_some(), "once it is still held");
     world.answer(&released(1));
-    world.want(ClientCall::Release { fence: FENCE });
-    assert_eq!(world.believes_ms(), None, "at the send");
+    world.call(ClientCall::Release { fence: FENCE });
+    assert_eq!(world.validity_ms(), None, "at the send");
     world.answer(&released(0));
-    let third = world.want(ClientCall::Release { fence: FENCE });
+    let third = world.call(ClientCall::Release { fence: FENCE });
     assert!(matches!(
         &world.heard[..],
         [.., Output::Answer { call, result: Err(Failed::NotMine(FENCE)) }] if *call == third
@@ -60,18 +60,21 @@ fn the_belief_ends_with_the_last_release() {
 
 #[test]
 fn a_release_that_counts_down_is_known_again() {
-    let mut world = twice();
-    world.want(ClientCall::Release { fence: FENCE });
+    let mut world = entered_twice();
+    world.call(ClientCall::Release { fence: FENCE });
     let first = world.asked[0].request.client;
     assert!(matches!(first, command::RetryIdentity::Session { .. }));
-    world.server_dies();
+    world.fail_over();
     world.answer(&Reply::Resumed);
     let again = world.asked.iter().map(|asked| asked.request.client);
-    assert!(again.clone().any(|client| same(client, first)), "{first:?}");
+    assert!(
+        again.clone().any(|client| is_same_request(client, first)),
+        "{first:?}"
+    );
 }
 
 /// Whether both have the same request number in the same session.
-fn same(one: command::RetryIdentity, other: command::RetryIdentity) -> bool {
+fn is_same_request(one: command::RetryIdentity, other: command::RetryIdentity) -> bool {
     match (one, other) {
         (
             command::RetryIdentity::Session { id, seq, .. },
@@ -87,10 +90,10 @@ fn same(one: command::RetryIdentity, other: command::RetryIdentity) -> bool {
 
 #[test]
 fn all_at_once_ends_the_belief() {
-    let mut world = twice();
+    let mut world = entered_twice();
     let proof = proof(Some(SESSION));
-    world.want(ClientCall::Ask(ClientRequest::Release { proof, all: true }));
-    assert_eq!(world.believes_ms(), None);
+    world.call(ClientCall::Ask(ClientRequest::Release { proof, all: true }));
+    assert_eq!(world.validity_ms(), None);
     assert!(matches!(
         world.asked[0].request.ask,
         ClientRequest::Release { all: true, .. }
@@ -99,10 +102,10 @@ fn all_at_once_ends_the_belief() {
 
 #[test]
 fn an_abandoned_reentry_is_released_once() {
-    let mut world = World::session();
-    world.want(wanted());
+    let mut world = World::with_session();
+    world.call(reentrant_acquire());
     world.answer(&entered(1));
-    let second = world.want(wanted());
+    let second = world.call(reentrant_acquire());
     world.step(Input::Abandon { call: second });
     world.answer(&entered(2));
     let asked = &world.asked[0].request;
@@ -114,7 +117,7 @@ fn an_abandoned_reentry_is_released_once() {
         asked.client,
         command::RetryIdentity::Session { .. }
     ));
-    assert!(world.believes_ms().is_some(), "the first one has it");
+    assert!(world.validity_ms().is_some(), "the first one has it");
 }
 
 /// The converted grant is entered before the client knows of the conversion.
@@ -130,30 +133,33 @@ fn a_converted_grant_counts_its_reentries() {
         };
         decided(Answer::Granted(grant), Some(TOKEN))
     };
-    let mut world = World::session();
-    world.want(wanted());
+    let mut world = World::with_session();
+    world.call(reentrant_acquire());
     world.answer(&entered(1));
-    world.want(ClientCall::Convert {
+    world.call(ClientCall::Convert {
         fence: FENCE,
         parts: LockSet::one(path(), Mode::Exclusive),
         wait_ms: 0,
     });
-    world.want(wanted());
+    world.call(reentrant_acquire());
     let (convert, enter) = (world.asked[0].number, world.asked[1].number);
     world.reply(enter, &became(2));
     world.reply(convert, &became(1));
-    world.want(ClientCall::Release { fence: NEW });
-    assert!(world.client.belief(NEW).is_some(), "once it is still held");
-    world.want(ClientCall::Release { fence: NEW });
-    assert_eq!(world.client.belief(NEW), None);
+    world.call(ClientCall::Release { fence: NEW });
+    assert!(
+        world.client.valid_until(NEW).is_some(),
+        "once it is still held"
+    );
+    world.call(ClientCall::Release { fence: NEW });
+    assert_eq!(world.client.valid_until(NEW), None);
 }
 
 /// A grant was lost, and is to be released when its lock delay is over.
 #[test]
 fn a_claim_does_not_enter_what_is_about_to_be_given_back() {
-    let mut world = World::session();
+    let mut world = World::with_session();
     for delay_ms in [0, 8_000] {
-        world.want(wanted());
+        world.call(reentrant_acquire());
         let grant = Grant {
             session: Some(SESSION),
             entered: 1,
@@ -162,28 +168,28 @@ fn a_claim_does_not_enter_what_is_about_to_be_given_back() {
         };
         world.answer(&decided(Answer::Granted(grant), Some(TOKEN)));
     }
-    world.take_heard();
+    world.take_outputs();
     world.unreachable = true;
-    world.server_dies();
-    world.pass(11_000);
+    world.fail_over();
+    world.advance(11_000);
     assert!(world.heard.contains(&lost(Loss::Time)), "{:?}", world.heard);
     world.unreachable = false;
-    let again = world.want(wanted());
-    world.pass(3_000);
-    world.answer_keeping();
+    let again = world.call(reentrant_acquire());
+    world.advance(3_000);
+    world.answer_keep_alives();
     assert!(
         world.asked.is_empty(),
         "the longest delay counts: {:?}",
         world.asked
     );
-    world.pass(4_000);
-    world.answer_keeping();
+    world.advance(4_000);
+    world.answer_keep_alives();
     let asked = world.answer(&released(0)).ask;
     assert!(
         matches!(asked, ClientRequest::Release { all: true, .. }),
         "{asked:?}"
     );
-    world.answer_keeping();
+    world.answer_keep_alives();
     assert!(is_claim(&world.answer(&entered(1)).ask));
     assert!(world.heard.iter().any(|output| is_ok(output, again)));
 }
@@ -209,22 +215,22 @@ fn an_entry_into_a_grant_that_is_about_to_end_is_not_relied_on() {
         decided(Answer::Granted(grant), Some(TOKEN))
     };
     let expire: fn(&mut World) = |world| {
-        world.pass(1_000);
+        world.advance(1_000);
         assert!(world.heard.contains(&lost(Loss::Time)), "{:?}", world.heard);
     };
     let release_all: fn(&mut World) = |world| {
         let proof = proof(Some(SESSION));
-        world.want(ClientCall::Ask(ClientRequest::Release { proof, all: true }));
+        world.call(ClientCall::Ask(ClientRequest::Release { proof, all: true }));
     };
     for end in [expire, release_all] {
-        let mut world = World::session();
-        world.want(claim());
+        let mut world = World::with_session();
+        world.call(claim());
         world.answer(&entered(1));
-        world.pass(1_000);
-        let second = world.want(claim());
+        world.advance(1_000);
+        let second = world.call(claim());
         end(&mut world);
         assert!(is_claim(&world.answer(&entered(2)).ask));
-        assert_eq!(world.client.belief(FENCE), None);
-        assert_eq!(failed(&world, second), Some(&Failed::TooLate));
+        assert_eq!(world.client.valid_until(FENCE), None);
+        assert_eq!(failure_of(&world, second), Some(&Failed::TooLate));
     }
 }

@@ -13,7 +13,7 @@ fn query() -> ClientCall {
 }
 
 /// The session has the grant of these tests, for 8 s more.
-fn had(grace_ms: Option<u32>) -> Reply {
+fn session_contents(grace_ms: Option<u32>) -> Reply {
     let grant = Grant {
         session: Some(SESSION),
         ..grant(Lifetime::Session)
@@ -37,14 +37,14 @@ fn had(grace_ms: Option<u32>) -> Reply {
 
 /// The client has sent the session's secret. Its question about the session's content and a
 /// keep-alive have no answer yet.
-fn back() -> (World, CallId) {
+fn resuming_client() -> (World, CallId) {
     let session = SessionText {
         session: SESSION,
         secret: SECRET,
     };
     let client = Client::new(settings(2, Some(10_000)), Seed::new(1), BEGAN);
-    let mut world = World::with(client.resuming(session));
-    let call = world.want(query());
+    let mut world = World::from_client(client.with_resumed_session(session));
+    let call = world.call(query());
     let shown = world.answer(&Reply::Resumed).ask;
     let (session, secret) = (SESSION, SECRET);
     assert_eq!(shown, ClientRequest::Resume { session, secret });
@@ -53,20 +53,20 @@ fn back() -> (World, CallId) {
 
 #[test]
 fn it_has_what_the_session_has_and_keeps_that() {
-    let (mut world, call) = back();
-    world.pass(1_000);
-    let asked = world.answer(&had(None)).ask;
+    let (mut world, call) = resuming_client();
+    world.advance(1_000);
+    let asked = world.answer(&session_contents(None)).ask;
     assert!(matches!(
         asked,
         ClientRequest::Read(Query::SessionContents { .. })
     ));
-    assert!(is_ok(&world.take_heard()[0], call));
+    assert!(is_ok(&world.take_outputs()[0], call));
     // The remaining time of the session, counted from when the client asked.
-    assert_eq!(world.believes_ms(), Some(6_992));
-    let asked = world.answer(&kept()).ask;
+    assert_eq!(world.validity_ms(), Some(6_992));
+    let asked = world.answer(&kept_alive()).ask;
     assert_eq!(asked, ClientRequest::KeepAlive { session: SESSION });
-    assert_eq!(world.believes_ms(), Some(8_990));
-    world.want(ClientCall::Release { fence: FENCE });
+    assert_eq!(world.validity_ms(), Some(8_990));
+    world.call(ClientCall::Release { fence: FENCE });
     let asked = &world.asked.last().unwrap().request.ask;
     assert!(matches!(asked, ClientRequest::Release { proof, .. } if proof.token == TOKEN));
 }
@@ -74,8 +74,8 @@ fn it_has_what_the_session_has_and_keeps_that() {
 /// An operator revoked the grant, and no keep-alive extends that end.
 #[test]
 fn what_ends_before_the_session_is_not_believed_in_for_longer() {
-    let (mut world, _) = back();
-    let mut had = had(None);
+    let (mut world, _) = resuming_client();
+    let mut had = session_contents(None);
     if let Reply::SessionContents {
         contents: Ok(of), ..
     } = &mut had
@@ -83,17 +83,17 @@ fn what_ends_before_the_session_is_not_believed_in_for_longer() {
         of.grants[0].remaining_ms = Some(3_000);
     }
     world.answer(&had);
-    assert_eq!(world.believes_ms(), Some(2_997));
+    assert_eq!(world.validity_ms(), Some(2_997));
 }
 
 /// A lower number would get the answer to another request.
 #[test]
 fn a_claim_waits_until_it_is_known_which_numbers_are_free() {
-    let (mut world, _) = back();
-    world.want(acquire(Lifetime::Session, 0));
+    let (mut world, _) = resuming_client();
+    world.call(acquire(Lifetime::Session, 0));
     let is_claim = |asked: &IncomingRequest| matches!(asked.request.ask, ClientRequest::Acquire(_));
     assert!(!world.asked.iter().any(is_claim));
-    world.answer(&had(None));
+    world.answer(&session_contents(None));
     let claim = world.asked.iter().find(|asked| is_claim(asked)).unwrap();
     let expected = command::RetryIdentity::Session {
         id: SESSION,
@@ -105,7 +105,7 @@ fn a_claim_waits_until_it_is_known_which_numbers_are_free() {
 
 #[test]
 fn a_session_that_is_gone_is_said_to_be_and_no_other_opened() {
-    let (mut world, call) = back();
+    let (mut world, call) = resuming_client();
     world.answer(&Reply::SessionContents {
         contents: Err(Refusal::SessionGone),
         tokens: vec![],
@@ -114,7 +114,7 @@ fn a_session_that_is_gone_is_said_to_be_and_no_other_opened() {
     let result = Err(Failed::SessionLost);
     assert!(
         world
-            .take_heard()
+            .take_outputs()
             .contains(&Output::Answer { call, result })
     );
     let opens = |world: &World| {
@@ -122,7 +122,7 @@ fn a_session_that_is_gone_is_said_to_be_and_no_other_opened() {
         asked.any(|ask| matches!(ask, ClientRequest::OpenSession { .. }))
     };
     assert!(!opens(&world));
-    world.want(acquire(Lifetime::Session, 0));
+    world.call(acquire(Lifetime::Session, 0));
     assert!(opens(&world), "a claim wants one");
 }
 
@@ -133,13 +133,13 @@ fn a_wrong_secret_is_no_way_back() {
         secret: TOKEN,
     };
     let client = Client::new(settings(2, Some(10_000)), Seed::new(1), BEGAN);
-    let mut world = World::with(client.resuming(session));
-    let call = world.want(query());
+    let mut world = World::from_client(client.with_resumed_session(session));
+    let call = world.call(query());
     world.answer(&Reply::Failed(Failure::BadProof));
     let result = Err(Failed::SessionLost);
     assert!(
         world
-            .take_heard()
+            .take_outputs()
             .contains(&Output::Answer { call, result })
     );
 }
@@ -148,22 +148,22 @@ fn a_wrong_secret_is_no_way_back() {
 /// on.
 #[test]
 fn one_that_lives_by_its_connection_is_believed_in_for_its_grace() {
-    let (mut world, _) = back();
-    world.pass(100);
+    let (mut world, _) = resuming_client();
+    world.advance(100);
     let keep_alive = world.asked.remove(1).number;
-    world.answer(&had(Some(2_000)));
-    assert_eq!(world.believes_ms(), Some(1_898));
-    world.reply(keep_alive, &kept());
-    world.pass(5_000);
-    assert!(world.believes_ms() >= Some(1_000), "pings are answered");
+    world.answer(&session_contents(Some(2_000)));
+    assert_eq!(world.validity_ms(), Some(1_898));
+    world.reply(keep_alive, &kept_alive());
+    world.advance(5_000);
+    assert!(world.validity_ms() >= Some(1_000), "pings are answered");
 }
 
 /// Otherwise a grant could get two guards while its answer is on the way, and a released grant
 /// could come back.
 #[test]
 fn the_client_that_opened_a_session_adopts_nothing_from_its_contents() {
-    let mut world = World::session();
-    world.want(query());
-    world.answer(&had(None));
-    assert_eq!(world.client.belief(FENCE), None);
+    let mut world = World::with_session();
+    world.call(query());
+    world.answer(&session_contents(None));
+    assert_eq!(world.client.valid_until(FENCE), None);
 }

@@ -6,13 +6,13 @@ use crate::wire::codes;
 
 #[test]
 fn a_call_before_there_is_a_connection_is_sent_when_there_is_one() {
-    let mut world = World::plain();
+    let mut world = World::without_session();
     world.unreachable = true;
-    world.server_dies();
-    world.want(ClientCall::Ask(ClientRequest::Servers));
+    world.fail_over();
+    world.call(ClientCall::Ask(ClientRequest::Servers));
     assert!(world.asked.is_empty());
     world.unreachable = false;
-    world.pass(3_000);
+    world.advance(3_000);
     assert_eq!(world.asked[0].request.ask, ClientRequest::Servers);
 }
 
@@ -20,25 +20,25 @@ fn a_call_before_there_is_a_connection_is_sent_when_there_is_one() {
 fn when_a_server_dies_the_next_is_asked_at_once_and_then_they_get_a_rest() {
     let mut world = World::new(3, None);
     world.unreachable = true;
-    world.server_dies();
-    world.pass(0);
+    world.fail_over();
+    world.advance(0);
     let mut servers = world.servers.clone();
     assert_eq!(servers.len(), 3, "each once, without waiting");
     servers.sort_unstable();
     assert_eq!(servers, [0, 1, 2]);
-    world.pass(60_000);
+    world.advance(60_000);
     let tries = world.servers.len();
     assert!((30..90).contains(&tries), "{tries} tries in a minute");
 }
 
 #[test]
 fn a_silent_server_is_pinged_and_given_up() {
-    let mut world = World::plain();
-    world.want(ClientCall::Ask(ClientRequest::Servers));
+    let mut world = World::without_session();
+    world.call(ClientCall::Ask(ClientRequest::Servers));
     let link = world.connection.take().unwrap(); // it neither receives nor sends anything
-    world.pass(1_900);
+    world.advance(1_900);
     assert_eq!(world.servers.len(), 1);
-    world.pass(200);
+    world.advance(200);
     assert_eq!(world.servers.len(), 2);
     assert_eq!(world.asked[0].request.ask, ClientRequest::Servers);
     // Bytes from the old connection are ignored.
@@ -50,28 +50,28 @@ fn a_silent_server_is_pinged_and_given_up() {
 
 #[test]
 fn a_server_that_has_queued_the_claim_and_answers_pings_is_kept() {
-    let mut world = World::plain();
-    world.want(acquire(LEASE, 20_000));
+    let mut world = World::without_session();
+    world.call(acquire(LEASE, 20_000));
     let number = world.asked.remove(0).number;
     world.reply(number, &queued());
-    world.pass(20_000);
+    world.advance(20_000);
     assert_eq!(world.servers.len(), 1);
 }
 
 #[test]
 fn a_server_of_another_cluster_is_left() {
-    let mut world = World::plain();
+    let mut world = World::without_session();
     world.client.settings.cluster = Some(ClusterId([8; 16]));
-    world.want(ClientCall::Ask(ClientRequest::Servers));
-    world.server_dies();
-    world.pass(1_000);
+    world.call(ClientCall::Ask(ClientRequest::Servers));
+    world.fail_over();
+    world.advance(1_000);
     assert!(world.servers.len() > 2);
     assert!(world.asked.is_empty(), "nothing is asked of it");
 }
 
 #[test]
 fn bytes_of_no_sense_end_the_connection() {
-    let mut world = World::plain();
+    let mut world = World::without_session();
     let link = world.client.link.id();
     let bytes = Bytes::from_static(b"\x90\x05\xff\xff");
     world.step(Input::Received { link, bytes });
@@ -83,26 +83,31 @@ fn the_session_is_opened_once_however_often_it_is_asked_for() {
     let mut world = World::new(2, Some(10_000));
     let first = world.asked[0].request.client;
     assert!(matches!(first, command::RetryIdentity::Key(_)));
-    world.pass(1_000);
-    world.server_dies();
+    world.advance(1_000);
+    world.fail_over();
     assert_eq!(world.asked[0].request.client, first);
     let mut away = World::new(2, Some(10_000));
     let first = away.asked[0].request.client;
-    away.pass(50_000);
+    away.advance(50_000);
     assert!(
         away.servers.len() > 2,
         "none of them gets all of the patience"
     );
     assert_eq!(away.asked[0].request.client, first);
     world.answer(&opened());
-    let until = world.client.session.open.as_ref().map(|open| open.until());
+    let until = world
+        .client
+        .session
+        .open
+        .as_ref()
+        .map(|open| open.valid_until());
     let expected = world.now.plus(Duration::from_millis(8_990));
     assert_eq!(until, Some(expected), "from the first send");
 }
 
 #[test]
 fn a_claim_keeps_its_number_over_servers_and_confirms_what_was_answered() {
-    let mut world = World::session();
+    let mut world = World::with_session();
     let number = |world: &World, at: usize| match world.asked[at].request.client {
         command::RetryIdentity::Session {
             seq, done_through, ..
@@ -110,14 +115,14 @@ fn a_claim_keeps_its_number_over_servers_and_confirms_what_was_answered() {
         other => panic!("{other:?}"),
     };
     for _ in 0..3 {
-        world.want(acquire(Lifetime::Session, 0));
+        world.call(acquire(Lifetime::Session, 0));
     }
     let numbers: Vec<_> = (0..3).map(|at| number(&world, at)).collect();
     assert_eq!(numbers, [(1, 0), (2, 0), (3, 0)]);
     // The second one is answered first. The server must keep the answers below it.
     let second = world.asked.remove(1).number;
     world.reply(second, &refused(Refusal::Held { by: vec![] }));
-    world.server_dies();
+    world.fail_over();
     world.answer(&Reply::Resumed);
     world
         .asked
@@ -126,16 +131,16 @@ fn a_claim_keeps_its_number_over_servers_and_confirms_what_was_answered() {
     assert_eq!(numbers, [(1, 0), (3, 0)]);
     world.answer(&refused(Refusal::Held { by: vec![] }));
     world.answer(&refused(Refusal::Held { by: vec![] }));
-    world.want(acquire(Lifetime::Session, 0));
+    world.call(acquire(Lifetime::Session, 0));
     assert_eq!(number(&world, 0), (4, 3));
 }
 
 #[test]
 fn a_full_window_holds_claims_back_until_the_oldest_is_answered() {
-    let mut world = World::session();
+    let mut world = World::with_session();
     let window = usize::try_from(SESSION_WINDOW).unwrap();
     for _ in 0..window + 5 {
-        world.want(acquire(Lifetime::Session, 0));
+        world.call(acquire(Lifetime::Session, 0));
     }
     assert_eq!(world.asked.len(), window - 1, "one is for ending a wait");
     let second = world.asked.remove(1).number;
@@ -147,10 +152,10 @@ fn a_full_window_holds_claims_back_until_the_oldest_is_answered() {
 
 #[test]
 fn a_refusal_of_the_log_is_the_answer() {
-    let mut world = World::plain();
-    let call = world.want(acquire(LEASE, 0));
+    let mut world = World::without_session();
+    let call = world.call(acquire(LEASE, 0));
     world.answer(&refused(Refusal::Held { by: vec![] }));
-    match failed(&world, call) {
+    match failure_of(&world, call) {
         Some(Failed::Rejected(no)) => assert_eq!(no.code, codes::HELD.number),
         other => panic!("{other:?}"),
     }
@@ -158,38 +163,41 @@ fn a_refusal_of_the_log_is_the_answer() {
 
 #[test]
 fn an_unanswered_call_ends_and_says_whether_it_was_sent() {
-    let mut world = World::plain();
-    let sent = world.want(acquire(LEASE, 0));
+    let mut world = World::without_session();
+    let sent = world.call(acquire(LEASE, 0));
     world.unreachable = true;
-    world.server_dies();
-    let unsent = world.want(acquire(LEASE, 0));
-    world.pass(30_000);
-    assert_eq!(failed(&world, sent), Some(&Failed::TimedOut { sent: true }));
+    world.fail_over();
+    let unsent = world.call(acquire(LEASE, 0));
+    world.advance(30_000);
+    assert_eq!(
+        failure_of(&world, sent),
+        Some(&Failed::TimedOut { sent: true })
+    );
     let no = Failed::TimedOut { sent: false };
-    assert_eq!(failed(&world, unsent), Some(&no));
+    assert_eq!(failure_of(&world, unsent), Some(&no));
 }
 
 #[test]
 fn an_unanswered_query_changed_nothing() {
-    let mut world = World::plain();
-    let asked = world.want(ClientCall::Ask(ClientRequest::Servers));
-    world.pass(30_000);
+    let mut world = World::without_session();
+    let asked = world.call(ClientCall::Ask(ClientRequest::Servers));
+    world.advance(30_000);
     let no = Failed::TimedOut { sent: false };
-    assert_eq!(failed(&world, asked), Some(&no));
+    assert_eq!(failure_of(&world, asked), Some(&no));
 }
 
 #[test]
 fn what_is_granted_after_its_user_left_is_given_back() {
-    let mut world = World::plain();
-    let call = world.want(acquire(LEASE, 0));
+    let mut world = World::without_session();
+    let call = world.call(acquire(LEASE, 0));
     world.step(Input::Abandon { call });
     world.answer(&granted(LEASE));
     assert!(
         matches!(&world.asked[0].request.ask, ClientRequest::Release { proof, all: false } if proof.fence == FENCE)
     );
-    assert_eq!(world.take_heard(), []);
+    assert_eq!(world.take_outputs(), []);
     assert_eq!(world.client.calls.len(), 0);
-    assert!(!world.client.is_settled());
+    assert!(!world.client.is_idle());
     let (fence, already) = (FENCE, false);
     world.answer(&decided(
         Answer::Released {
@@ -199,14 +207,14 @@ fn what_is_granted_after_its_user_left_is_given_back() {
         },
         None,
     ));
-    assert!(world.client.is_settled());
+    assert!(world.client.is_idle());
 }
 
 #[test]
 fn a_claim_whose_user_left_leaves_its_queue() {
-    let mut world = World::plain();
+    let mut world = World::without_session();
     let (ticket, queued) = (TICKET, queued());
-    let call = world.want(acquire(LEASE, 60_000));
+    let call = world.call(acquire(LEASE, 60_000));
     let number = world.asked.remove(0).number;
     world.reply(number, &queued);
     world.step(Input::Abandon { call });
@@ -216,7 +224,7 @@ fn a_claim_whose_user_left_leaves_its_queue() {
     );
     world.reply(number, &refused(Refusal::Cancelled));
     // The same if the caller leaves before it is known that the claim waits.
-    let call = world.want(acquire(LEASE, 60_000));
+    let call = world.call(acquire(LEASE, 60_000));
     let number = world.asked.remove(0).number;
     world.step(Input::Abandon { call });
     assert!(world.asked.is_empty());
@@ -226,26 +234,26 @@ fn a_claim_whose_user_left_leaves_its_queue() {
 
 #[test]
 fn one_call_too_many_is_refused_and_nothing_sent() {
-    let mut world = World::plain();
+    let mut world = World::without_session();
     world.unreachable = true;
-    world.server_dies();
+    world.fail_over();
     for _ in 0..CALLS_MAX {
-        world.want(ClientCall::Ask(ClientRequest::Servers));
+        world.call(ClientCall::Ask(ClientRequest::Servers));
     }
-    assert_eq!(world.take_heard(), []);
-    let call = world.want(ClientCall::Ask(ClientRequest::Servers));
-    assert_eq!(failed(&world, call), Some(&Failed::Busy));
+    assert_eq!(world.take_outputs(), []);
+    let call = world.call(ClientCall::Ask(ClientRequest::Servers));
+    assert_eq!(failure_of(&world, call), Some(&Failed::Busy));
 }
 
 #[test]
 fn what_no_server_would_take_is_not_sent() {
-    let mut world = World::plain();
+    let mut world = World::without_session();
     let ClientCall::Acquire { mut acquire, renew } = acquire(LEASE, 0) else {
         panic!("a claim");
     };
     acquire.holder = Bytes::from(vec![b'x'; 129]);
-    let call = world.want(ClientCall::Acquire { acquire, renew });
-    assert!(matches!(failed(&world, call), Some(Failed::Invalid(_))));
+    let call = world.call(ClientCall::Acquire { acquire, renew });
+    assert!(matches!(failure_of(&world, call), Some(Failed::Invalid(_))));
     assert!(world.asked.is_empty());
 }
 
@@ -254,16 +262,16 @@ fn a_session_that_is_refused_ends_claims_only_and_the_next_one_tries_again() {
     for refusal in [Refusal::IdentifierInUse, Refusal::ZoneClosed] {
         let code = codes::of_refusal(&refusal).number;
         let mut world = World::new(2, Some(10_000));
-        let claim = world.want(acquire(Lifetime::Session, 0));
-        let question = world.want(ClientCall::Ask(ClientRequest::Servers));
+        let claim = world.call(acquire(Lifetime::Session, 0));
+        let question = world.call(ClientCall::Ask(ClientRequest::Servers));
         world.answer(&refused(refusal));
-        match failed(&world, claim) {
+        match failure_of(&world, claim) {
             Some(Failed::Rejected(no)) => assert_eq!(no.code, code),
             other => panic!("{other:?}"),
         }
-        assert!(failed(&world, question).is_none());
+        assert!(failure_of(&world, question).is_none());
         assert!(matches!(world.asked[0].request.ask, ClientRequest::Servers));
-        world.want(acquire(Lifetime::Session, 0));
+        world.call(acquire(Lifetime::Session, 0));
         let last = world.asked.last().expect("it asks");
         assert!(matches!(
             last.request.ask,
@@ -274,18 +282,18 @@ fn a_session_that_is_refused_ends_claims_only_and_the_next_one_tries_again() {
 
 #[test]
 fn a_closed_session_is_opened_again_by_the_next_claim() {
-    let mut world = World::session();
-    world.want(acquire(Lifetime::Session, 0));
+    let mut world = World::with_session();
+    world.call(acquire(Lifetime::Session, 0));
     world.answer(&granted_in_session(Lifetime::Session));
-    world.take_heard();
-    let call = world.want(ClientCall::CloseSession);
-    assert_eq!(world.take_heard(), [lost(Loss::Session)], "at the send");
+    world.take_outputs();
+    let call = world.call(ClientCall::CloseSession);
+    assert_eq!(world.take_outputs(), [lost(Loss::Session)], "at the send");
     let session = SESSION;
     world.answer(&decided(Answer::SessionClosed { session }, None));
     assert!(is_ok(&world.heard[0], call));
-    world.pass(60_000);
+    world.advance(60_000);
     assert!(world.asked.is_empty(), "nothing is kept alive");
-    world.want(acquire(Lifetime::Session, 0));
+    world.call(acquire(Lifetime::Session, 0));
     assert!(matches!(
         world.asked[0].request.ask,
         ClientRequest::OpenSession { .. }
@@ -295,11 +303,11 @@ fn a_closed_session_is_opened_again_by_the_next_claim() {
 #[test]
 fn the_same_seed_and_inputs_give_the_same_bytes() {
     let run = || {
-        let mut world = World::session();
-        world.want(acquire(Lifetime::Session, 0));
-        world.pass(5_000);
-        world.server_dies();
-        world.pass(20_000);
+        let mut world = World::with_session();
+        world.call(acquire(Lifetime::Session, 0));
+        world.advance(5_000);
+        world.fail_over();
+        world.advance(20_000);
         (format!("{:?}", world.asked), world.servers.clone())
     };
     assert_eq!(run(), run());
@@ -307,57 +315,67 @@ fn the_same_seed_and_inputs_give_the_same_bytes() {
 
 #[test]
 fn a_wait_counts_only_once_a_server_has_the_claim() {
-    let mut world = World::plain();
+    let mut world = World::without_session();
     world.unreachable = true;
-    world.server_dies();
-    let call = world.want(acquire(LEASE, 3_600_000));
-    world.pass(29_900);
-    assert_eq!(failed(&world, call), None);
-    world.pass(200);
+    world.fail_over();
+    let call = world.call(acquire(LEASE, 3_600_000));
+    world.advance(29_900);
+    assert_eq!(failure_of(&world, call), None);
+    world.advance(200);
     let no = Failed::TimedOut { sent: false };
     assert_eq!(
-        failed(&world, call),
+        failure_of(&world, call),
         Some(&no),
         "there is no server to wait at"
     );
     world.unreachable = false;
-    world.pass(3_000);
-    let call = world.want(acquire(LEASE, 3_600_000));
-    world.pass(3_600_000);
-    assert_eq!(failed(&world, call), None, "it waits as long as it said");
-    world.pass(60_000);
-    assert_eq!(failed(&world, call), Some(&Failed::TimedOut { sent: true }));
+    world.advance(3_000);
+    let call = world.call(acquire(LEASE, 3_600_000));
+    world.advance(3_600_000);
+    assert_eq!(
+        failure_of(&world, call),
+        None,
+        "it waits as long as it said"
+    );
+    world.advance(60_000);
+    assert_eq!(
+        failure_of(&world, call),
+        Some(&Failed::TimedOut { sent: true })
+    );
 }
 
 #[test]
 fn it_notices_another_configuration_and_forgets_it_for_no_older_one() {
-    let mut world = World::session();
+    let mut world = World::with_session();
     let before = config();
     assert_eq!(
-        world.client.config(),
-        Some(before.shared().mark()),
+        world.client.config_version(),
+        Some(before.shared().version()),
         "by the hello"
     );
     let changed = |by| {
         let change = Change::Policy(Policy::default());
-        let (at, seen) = (Slot::new(5), before.shared().mark().change);
+        let (at, seen) = (Slot::new(5), before.shared().version().change);
         let shared = before
             .shared()
             .apply(at, ClusterTime::ZERO, by, seen, &change);
-        Config::of(before.me(), shared.unwrap()).unwrap()
+        Config::from_shared(before.me(), shared.unwrap()).unwrap()
     };
     let after = changed("ann");
     let forked = changed("bob");
     for (server, known) in [(&after, &after), (&before, &after), (&forked, &forked)] {
-        world.pass(3_400);
+        world.advance(3_400);
         let asked = world.asked.remove(0);
         assert!(matches!(asked.request.ask, ClientRequest::KeepAlive { .. }));
-        world.reply_under(server, asked.number, &kept());
-        assert_eq!(world.client.config(), Some(known.shared().mark()));
+        world.reply_with_config(server, asked.number, &kept_alive());
+        assert_eq!(
+            world.client.config_version(),
+            Some(known.shared().version())
+        );
     }
     assert_ne!(
-        after.shared().mark(),
-        forked.shared().mark(),
+        after.shared().version(),
+        forked.shared().version(),
         "one change, two hashes"
     );
 }

@@ -2,7 +2,7 @@
 //! not.
 
 use super::Lane;
-use crate::base::limits::with_reserve;
+use crate::base::limits::capacity_with_reserve;
 use alloc::collections::BTreeMap;
 
 /// Whether a queue with `total` items takes another one of a lane that has `own` of them.
@@ -10,8 +10,8 @@ use alloc::collections::BTreeMap;
 /// Up to `most` it takes all. Beyond that a lane must have fewer items than there are free places. So
 /// lanes that flood get equal parts, and as much as one part stays free (Choudhury and Hahne 1998,
 /// "Dynamic queue length thresholds for shared-memory packet switches").
-pub const fn has_room(total: usize, own: usize, most: usize) -> bool {
-    total < most || total + own < with_reserve(most)
+pub const fn has_capacity(total: usize, own: usize, most: usize) -> bool {
+    total < most || total + own < capacity_with_reserve(most)
 }
 
 /// How many items each lane has in a queue.
@@ -28,13 +28,13 @@ impl LaneCounts {
     }
 
     /// The number of items in a lane.
-    pub fn of(&self, lane: Lane) -> usize {
+    pub fn count_in(&self, lane: Lane) -> usize {
         self.lanes.get(&lane).copied().unwrap_or_default()
     }
 
-    /// Whether the queue takes another item of `lane`, by [`has_room`].
-    pub fn has_room(&self, lane: Lane, most: usize) -> bool {
-        has_room(self.total, self.of(lane), most)
+    /// Whether the queue takes another item of `lane`, by [`has_capacity`].
+    pub fn has_capacity(&self, lane: Lane, most: usize) -> bool {
+        has_capacity(self.total, self.count_in(lane), most)
     }
 
     /// Counts a new item.

@@ -1,5 +1,5 @@
 use super::*;
-use crate::base::limits::with_reserve;
+use crate::base::limits::capacity_with_reserve;
 use alloc::vec::Vec;
 use proptest::prelude::*;
 
@@ -27,17 +27,17 @@ fn floods_leave_room_for_a_quiet_lane() {
     for floods in [1, 2, 100] {
         let mut counts = LaneCounts::default();
         for number in (0..floods).cycle().take(2 * MOST) {
-            if counts.has_room(lane(number), MOST) {
+            if counts.has_capacity(lane(number), MOST) {
                 counts.add(lane(number));
             }
         }
-        assert!((MOST..with_reserve(MOST)).contains(&counts.total()));
-        assert!(!counts.has_room(lane(0), MOST) && counts.has_room(lane(floods), MOST));
+        assert!((MOST..capacity_with_reserve(MOST)).contains(&counts.total()));
+        assert!(!counts.has_capacity(lane(0), MOST) && counts.has_capacity(lane(floods), MOST));
     }
 }
 
 proptest! {
-    #![proptest_config(crate::base::test_cases::cases(128))]
+    #![proptest_config(crate::base::test_cases::config_with_cases(128))]
 
     /// A step is a push to a lane, or a pop.
     #[test]

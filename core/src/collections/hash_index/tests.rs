@@ -30,7 +30,7 @@ fn records_are_found_before_and_after_the_single_table_is_split() {
         let mut grown = HashIndex::default();
         all(count).for_each(|at| grown.insert(hash(at), at, hash));
         let hashed = all(count).map(|at| (hash(at), at)).collect();
-        let built = HashIndex::of(hashed, |a, b| a == b, hash).unwrap();
+        let built = HashIndex::from_hashes(hashed, |a, b| a == b, hash).unwrap();
         for mut index in [grown, built] {
             assert_eq!(index.shards.len(), tables);
             for at in all(count) {

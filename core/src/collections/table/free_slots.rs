@@ -27,13 +27,12 @@ impl FreeSlots {
             if word == 0 {
                 return None;
             }
-            at = at * GROUP + low_bit(word);
+            at = at * GROUP + lowest_set_bit(word);
         }
         Some(at)
     }
 
-    /// Marks a slot as free.
-    pub(super) fn give(&mut self, slot: usize) {
+    pub(super) fn mark_free(&mut self, slot: usize) {
         let mut at = slot;
         for words in &mut self.levels {
             let word = at / GROUP;
@@ -52,8 +51,7 @@ impl FreeSlots {
         }
     }
 
-    /// Marks a slot as used.
-    pub(super) fn take(&mut self, slot: usize) {
+    pub(super) fn mark_used(&mut self, slot: usize) {
         let mut at = slot;
         for words in &mut self.levels {
             let Some(word) = words.get_mut(at / GROUP) else {
@@ -70,17 +68,17 @@ impl FreeSlots {
     /// Adds a group of free slots.
     pub(super) fn grow(&mut self, group: usize) {
         for slot in group * GROUP..(group + 1) * GROUP {
-            self.give(slot);
+            self.mark_free(slot);
         }
     }
 
     /// The slots of this group that are in use. A group that does not exist is free.
-    pub(super) fn used(&self, group: usize) -> u64 {
+    pub(super) fn used_mask(&self, group: usize) -> u64 {
         let [words, ..] = &self.levels;
         words.get(group).map_or(0, |free| !free)
     }
 }
 
-fn low_bit(word: u64) -> usize {
+fn lowest_set_bit(word: u64) -> usize {
     usize::try_from(word.trailing_zeros()).unwrap_or(0)
 }

@@ -47,7 +47,7 @@ impl TableWithModel {
                 Step::Remove(at) if !self.live.is_empty() => {
                     let (at, record) = self.live.swap_remove(at.index(self.live.len()));
                     assert_eq!(self.table.remove(at), record);
-                    assert_eq!(self.table.peek(at), None);
+                    assert_eq!(self.table.try_at(at), None);
                 }
                 Step::Sweep => {
                     self.sweep();
@@ -60,7 +60,7 @@ impl TableWithModel {
     fn insert(&mut self, record: u32) {
         let used: BTreeSet<usize> = self.live.iter().map(|(at, _)| at.slot()).collect();
         let lowest = (0..).find(|slot| !used.contains(slot));
-        assert_eq!(Some(self.table.vacant().slot()), lowest);
+        assert_eq!(Some(self.table.next_free_ref().slot()), lowest);
         let at = self.table.insert(record);
         assert_eq!(Some(at.slot()), lowest);
         self.live.push((at, record));
@@ -68,7 +68,7 @@ impl TableWithModel {
 
     fn sweep(&mut self) -> bool {
         let mut records = vec![];
-        let Some(used) = self.table.sweep(|record| records.push(*record)) else {
+        let Some(used) = self.table.sweep_next_group(|record| records.push(*record)) else {
             return false;
         };
         let slots = (0..GROUP).filter(|slot| used >> slot & 1 == 1);
@@ -87,7 +87,7 @@ fn image(table: &Table<u32>) -> Swept {
 }
 
 proptest! {
-    #![proptest_config(crate::base::test_cases::cases(256))]
+    #![proptest_config(crate::base::test_cases::config_with_cases(256))]
 
     /// While the table goes on changing, a sweep in pieces gives exactly what was there when it
     /// began, slot for slot: nothing twice, nothing lost, nothing new.
@@ -98,7 +98,7 @@ proptest! {
         let image_before = image(&both.table);
         both.groups = 0;
         both.swept.clear();
-        let groups = both.table.open();
+        let groups = both.table.begin_sweep();
         prop_assert_eq!(groups, image_before.last().map_or(0, |(slot, _)| slot / GROUP + 1));
         both.run(&during);
         while both.sweep() {}
@@ -118,7 +118,7 @@ fn the_lowest_free_slot_is_found_among_very_many() {
     assert!(all.iter().enumerate().all(|(slot, at)| at.slot() == slot));
     for slot in [299_999, 262_144, 4096, 4095, 64, 63] {
         table.remove(all[slot]);
-        assert_eq!(table.vacant().slot(), slot);
+        assert_eq!(table.next_free_ref().slot(), slot);
     }
     let taken = (0..7).map(|record| table.insert(record).slot());
     let taken: Vec<usize> = taken.collect();
@@ -132,7 +132,7 @@ fn a_sweep_ends_where_the_last_record_stands() {
     all[70..]
         .iter()
         .for_each(|at| assert!(table.remove(*at) >= 70));
-    assert_eq!(table.open(), 2);
+    assert_eq!(table.begin_sweep(), 2);
 }
 
 #[test]

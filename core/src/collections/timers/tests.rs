@@ -4,7 +4,7 @@ use alloc::collections::BTreeSet;
 use proptest::prelude::*;
 
 proptest! {
-    #![proptest_config(crate::base::test_cases::cases(512))]
+    #![proptest_config(crate::base::test_cases::config_with_cases(512))]
 
     /// Against an ordered set, which says the same in the plain way.
     #[test]
@@ -23,7 +23,7 @@ proptest! {
                 model.insert((deadline, which));
                 timers.set(zone, at, |at| *table.at(at));
             }
-            prop_assert!(timers.is_sound(|at| *table.at(at)));
+            prop_assert!(timers.is_consistent(|at| *table.at(at)));
             prop_assert_eq!(timers.len(), model.len());
             prop_assert_eq!(timers.first(None).map(|at| *table.at(at)), model.first().copied());
             let of_zone = model.iter().find(|(_, id)| id % 3 == which % 3);

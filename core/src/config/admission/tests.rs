@@ -19,9 +19,9 @@ fn changed(
     rules: AdmissionRules,
     change: &Change,
 ) -> Result<SharedConfig, Refused> {
-    let last = shared.mark().change;
+    let last = shared.version().change;
     let at = (Slot::new(last.get() + 1), ClusterTime::ZERO);
-    shared.apply_by(rules, at, "", last, change)
+    shared.apply_with_rules(rules, at, "", last, change)
 }
 
 /// A cluster of one, and a server that waits for approval.
@@ -96,7 +96,7 @@ fn a_used_invitation_outlasts_the_history_but_not_its_end_or_its_server() {
         &Change::Remove { node: NEW },
     );
     assert_eq!(removed.unwrap().used_invite(&SECRET), None);
-    let expired = shared.apply(Slot::new(999), END, "", shared.mark().change, &other);
+    let expired = shared.apply(Slot::new(999), END, "", shared.version().change, &other);
     assert_eq!(expired.unwrap().used_invite(&SECRET), None);
 }
 
@@ -106,7 +106,7 @@ fn only_a_configuration_with_a_used_invitation_has_version_4() {
         joined(AdmissionRules::Lenient),
         joined(AdmissionRules::Strict),
     );
-    assert_ne!(lenient.mark(), strict.mark());
+    assert_ne!(lenient.version(), strict.version());
     assert_eq!((lenient.encode()[0], strict.encode()[0]), (1, 4));
     // No closed zones, rates, rules or keys; one invitation, of server 2, until 1 s.
     let end = [

@@ -16,7 +16,7 @@ fn config(me: u64, members: u64) -> Config {
     Config::new(ClusterId([7; 16]), NodeId::new(me), members).unwrap()
 }
 
-fn alone(me: u64, members: u64) -> Bootstrap {
+fn begin_bootstrap(me: u64, members: u64) -> Bootstrap {
     let config = config(me, members);
     Bootstrap::begin(config, None, Incarnation::new(10 * me)).unwrap()
 }
@@ -29,9 +29,9 @@ fn founders(pairs: &[(u64, u64)]) -> Founders {
 }
 
 fn agreed(me: u64, with: &[(u64, u64)]) -> Bootstrap {
-    let mut bootstrap = alone(me, 3);
+    let mut bootstrap = begin_bootstrap(me, 3);
     let record = bootstrap.record().clone();
-    bootstrap.kept(BootstrapRecord {
+    bootstrap.on_record_durable(BootstrapRecord {
         agreed: Some(founders(with)),
         ..record
     });
@@ -41,13 +41,13 @@ fn agreed(me: u64, with: &[(u64, u64)]) -> Bootstrap {
 const ALL: [(u64, u64); 3] = [(1, 10), (2, 20), (3, 30)];
 
 /// What server 1 does when servers 2 and 3 send these messages.
-fn judged(one: &Bootstrap, messages: &[BootstrapMessage]) -> BootstrapStep {
+fn next_step(one: &Bootstrap, messages: &[BootstrapMessage]) -> BootstrapStep {
     let answer = |message: &BootstrapMessage| (message.node, message.clone());
-    one.judge(&messages.iter().map(answer).collect())
+    one.decide_next_step(&messages.iter().map(answer).collect())
 }
 
 fn message(of: &Bootstrap) -> BootstrapMessage {
-    of.message(NodeId::new(1))
+    of.message_for(NodeId::new(1))
 }
 
 fn changed(of: &Bootstrap, change: impl Fn(&mut BootstrapMessage)) -> BootstrapMessage {
@@ -58,80 +58,84 @@ fn changed(of: &Bootstrap, change: impl Fn(&mut BootstrapMessage)) -> BootstrapM
 
 #[test]
 fn it_agrees_when_all_are_there_and_founds_when_all_agreed() {
-    let mut one = alone(1, 3);
-    let (two, three) = (alone(2, 3), alone(3, 3));
+    let mut one = begin_bootstrap(1, 3);
+    let (two, three) = (begin_bootstrap(2, 3), begin_bootstrap(3, 3));
     let silent = (NodeId::new(3), BootstrapObstacle::Silent);
     assert_eq!(
-        judged(&one, &[message(&two)]),
+        next_step(&one, &[message(&two)]),
         BootstrapStep::Wait(vec![silent])
     );
-    let BootstrapStep::Keep(record) = judged(&one, &[message(&two), message(&three)]) else {
+    let BootstrapStep::Keep(record) = next_step(&one, &[message(&two), message(&three)]) else {
         panic!("all are there");
     };
     assert_eq!(record.agreed, Some(founders(&ALL)));
-    one.kept(record);
+    one.on_record_durable(record);
     let not_yet = (NodeId::new(3), BootstrapObstacle::NotYet);
     let two = agreed(2, &ALL);
     let wait = BootstrapStep::Wait(vec![not_yet]);
-    assert_eq!(judged(&one, &[message(&two), message(&three)]), wait);
+    assert_eq!(next_step(&one, &[message(&two), message(&three)]), wait);
     let three = agreed(3, &ALL);
     let found = BootstrapStep::Found(founders(&ALL));
-    assert_eq!(judged(&one, &[message(&two), message(&three)]), found);
+    assert_eq!(next_step(&one, &[message(&two), message(&three)]), found);
     // A server that crashed between its record and its formatting.
     let founded = changed(&three, |message| {
         message.stage = BootstrapStage::Founded(Incarnation::new(10))
     });
-    assert_eq!(judged(&one, &[founded]), found);
+    assert_eq!(next_step(&one, &[founded]), found);
 }
 
 #[test]
 fn a_server_may_be_absent_after_it_agreed_and_not_before() {
     let (two, three) = (agreed(2, &ALL), agreed(3, &ALL));
-    let mut one = alone(1, 3);
-    one.hear(&message(&three));
+    let mut one = begin_bootstrap(1, 3);
+    one.on_message(&message(&three));
     let silent = BootstrapStep::Wait(vec![(NodeId::new(3), BootstrapObstacle::Silent)]);
     assert_eq!(
-        judged(&one, &[message(&two)]),
+        next_step(&one, &[message(&two)]),
         silent,
         "all must be there to agree"
     );
     let mut one = agreed(1, &ALL);
-    one.hear(&message(&alone(3, 3)));
-    assert_eq!(judged(&one, &[message(&two)]), silent);
-    one.hear(&message(&three));
+    one.on_message(&message(&begin_bootstrap(3, 3)));
+    assert_eq!(next_step(&one, &[message(&two)]), silent);
+    one.on_message(&message(&three));
     assert_eq!(
-        judged(&one, &[message(&two)]),
+        next_step(&one, &[message(&two)]),
         BootstrapStep::Found(founders(&ALL))
     );
     // Its latest message replaces the earlier one.
     let wiped = changed(&three, |message| message.incarnation = Incarnation::new(31));
     assert!(matches!(
-        judged(&one, &[message(&two), wiped]),
+        next_step(&one, &[message(&two), wiped]),
         BootstrapStep::Wait(_)
     ));
 }
 
 #[test]
 fn a_list_of_one_asks_no_server() {
-    let mut one = alone(1, 1);
-    let BootstrapStep::Keep(record) = judged(&one, &[]) else {
+    let mut one = begin_bootstrap(1, 1);
+    let BootstrapStep::Keep(record) = next_step(&one, &[]) else {
         panic!("no other server is needed");
     };
-    one.kept(record);
+    one.on_record_durable(record);
     assert_eq!(
-        judged(&one, &[]),
+        next_step(&one, &[]),
         BootstrapStep::Found(founders(&[(1, 10)]))
     );
 }
 
 #[test]
 fn a_server_that_disagrees_is_named_with_the_reason() {
-    let (one, two, three) = (alone(1, 3), alone(2, 3), alone(3, 3));
-    let why = |one: &Bootstrap, three: BootstrapMessage| match judged(one, &[message(&two), three])
-    {
-        BootstrapStep::Wait(obstacles) => obstacles.last().unwrap().1.to_string(),
-        step => panic!("{step:?}"),
-    };
+    let (one, two, three) = (
+        begin_bootstrap(1, 3),
+        begin_bootstrap(2, 3),
+        begin_bootstrap(3, 3),
+    );
+    let why =
+        |one: &Bootstrap, three: BootstrapMessage| match next_step(one, &[message(&two), three]) {
+            BootstrapStep::Wait(obstacles) => obstacles.last().unwrap().1.to_string(),
+            step => panic!("{step:?}"),
+        };
     let says = |one: &Bootstrap, three: BootstrapMessage, text: &str| {
         let found = why(one, three);
         assert!(found.contains(text), "{found}");
@@ -168,7 +172,7 @@ fn a_server_that_disagrees_is_named_with_the_reason() {
     says(&one, message(&agreed(3, &others)), "other data directories");
     let strange = changed(&three, |message| message.node = NodeId::new(2));
     let answers = BTreeMap::from([(NodeId::new(2), message(&two)), (NodeId::new(3), strange)]);
-    let BootstrapStep::Wait(obstacles) = one.judge(&answers) else {
+    let BootstrapStep::Wait(obstacles) = one.decide_next_step(&answers) else {
         panic!("another server answers");
     };
     let found = NodeId::new(2);
@@ -183,11 +187,11 @@ fn what_was_kept_is_gone_on_with() {
     let drawn = Incarnation::new(99);
     let kept = BootstrapRecord {
         list: 5,
-        ..alone(1, 3).record().clone()
+        ..begin_bootstrap(1, 3).record().clone()
     };
     // The file was corrected before any server was asked for more.
     let again = Bootstrap::begin(config(1, 3), Some(kept), drawn).unwrap();
-    assert_eq!(again.record(), alone(1, 3).record());
+    assert_eq!(again.record(), begin_bootstrap(1, 3).record());
     let kept = agreed(1, &ALL).record().clone();
     let again = Bootstrap::begin(config(1, 3), Some(kept.clone()), drawn).unwrap();
     assert_eq!(again.record(), &kept);
@@ -197,7 +201,7 @@ fn what_was_kept_is_gone_on_with() {
 
 #[test]
 fn a_record_is_read_as_it_was_written_or_not_at_all() {
-    for bootstrap in [alone(1, 3), agreed(1, &ALL)] {
+    for bootstrap in [begin_bootstrap(1, 3), agreed(1, &ALL)] {
         let bytes = bootstrap.record().encode();
         assert_eq!(
             BootstrapRecord::parse(&bytes),
@@ -274,12 +278,12 @@ impl World {
             founded: BTreeSet::new(),
             wipes: 0,
         };
-        (0..world.disks.len()).for_each(|at| world.speaks(at));
+        (0..world.disks.len()).for_each(|at| world.send_state(at));
         world
     }
 
     /// A running server sends its state. From then on that message may arrive.
-    fn speaks(&mut self, at: usize) {
+    fn send_state(&mut self, at: usize) {
         let disk = &self.disks[at];
         let agreed = disk.agreed.clone();
         let stages = match agreed {
@@ -304,7 +308,7 @@ impl World {
         let config = config(node_at(at).get(), members);
         let disk = &self.disks[at];
         let record = BootstrapRecord {
-            list: config.shared().mark().hash,
+            list: config.shared().version().hash,
             incarnation: disk.incarnation,
             agreed: disk.agreed.clone(),
         };
@@ -313,13 +317,13 @@ impl World {
 
     /// All combinations of answers that server `at` may receive: from each other server any of its
     /// messages, or none.
-    fn rounds(&self, at: usize) -> Vec<BTreeMap<NodeId, BootstrapMessage>> {
+    fn message_combinations(&self, at: usize) -> Vec<BTreeMap<NodeId, BootstrapMessage>> {
         let mut rounds = vec![BTreeMap::new()];
         for other in (0..self.disks.len()).filter(|other| *other != at) {
             let from = node_at(other);
             let heard: Vec<_> = self.said.iter().filter(|said| said.0 == from).collect();
             let with = |round: &BTreeMap<NodeId, BootstrapMessage>| {
-                let asked = self.bootstrap(other).message(node_at(at));
+                let asked = self.bootstrap(other).message_for(node_at(at));
                 let answer = |(_, incarnation, stage): &&(NodeId, Incarnation, BootstrapStage)| {
                     let message = BootstrapMessage {
                         incarnation: *incarnation,
@@ -338,7 +342,7 @@ impl World {
         rounds
     }
 
-    fn after(&self, at: usize, step: BootstrapStep, lie: InjectedBug) -> Vec<Self> {
+    fn apply_step(&self, at: usize, step: BootstrapStep, lie: InjectedBug) -> Vec<Self> {
         let mut next = self.clone();
         let mut nexts = Vec::new();
         match step {
@@ -352,7 +356,7 @@ impl World {
                 next.disks[at].agreed = record.agreed;
                 if lie == InjectedBug::AgreesAgain {
                     let mut crashed = next.clone();
-                    crashed.speaks(at);
+                    crashed.send_state(at);
                     crashed.disks[at].agreed = None;
                     nexts.push(crashed);
                 }
@@ -362,18 +366,20 @@ impl World {
                 next.disks[at].founded = true;
             }
         }
-        next.speaks(at);
+        next.send_state(at);
         nexts.push(next);
         nexts
     }
 
-    fn nexts(&self, wipes_max: u64, lie: InjectedBug) -> Vec<Self> {
+    fn successors(&self, wipes_max: u64, lie: InjectedBug) -> Vec<Self> {
         let mut nexts = Vec::new();
         for at in 0..self.disks.len() {
             if !self.disks[at].founded {
                 let bootstrap = self.bootstrap(at);
-                let rounds = self.rounds(at).into_iter();
-                nexts.extend(rounds.flat_map(|round| self.after(at, bootstrap.judge(&round), lie)));
+                let rounds = self.message_combinations(at).into_iter();
+                nexts.extend(rounds.flat_map(|round| {
+                    self.apply_step(at, bootstrap.decide_next_step(&round), lie)
+                }));
             }
             if self.wipes < wipes_max {
                 let mut next = self.clone();
@@ -383,18 +389,22 @@ impl World {
                     agreed: None,
                     founded: false,
                 };
-                next.speaks(at);
+                next.send_state(at);
                 nexts.push(next);
             }
         }
         nexts
     }
 
-    fn holds(&self) -> bool {
+    fn is_safe(&self) -> bool {
         let of_disk = |disk: &Disk| disk.agreed.clone().filter(|_| disk.founded);
         let standing: BTreeSet<_> = self.disks.iter().filter_map(of_disk).collect();
         let apart = |one: &Founders, other: &Founders| {
-            one == other || one.0.iter().all(|(node, at)| other.of(*node) != Some(*at))
+            one == other
+                || one
+                    .0
+                    .iter()
+                    .all(|(node, at)| other.incarnation_of(*node) != Some(*at))
         };
         let mut pairs = self.founded.iter();
         standing.len() <= 1 && pairs.all(|one| self.founded.iter().all(|other| apart(one, other)))
@@ -411,11 +421,11 @@ fn search(members: u64, wipes_max: u64, lie: InjectedBug) -> Option<usize> {
     let mut left: Vec<World> = seen.iter().cloned().collect();
     let mut has_stood = false;
     while let Some(world) = left.pop() {
-        if !world.holds() {
+        if !world.is_safe() {
             return None;
         }
         has_stood |= world.disks.iter().all(|disk| disk.founded);
-        for next in world.nexts(wipes_max, lie) {
+        for next in world.successors(wipes_max, lie) {
             if seen.insert(next.clone()) {
                 left.push(next);
             }

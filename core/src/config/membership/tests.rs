@@ -27,7 +27,7 @@ fn cluster(size: u64) -> SharedConfig {
 }
 
 fn changed(shared: &SharedConfig, change: &Change) -> Result<SharedConfig, ChangeConflict> {
-    let now = shared.mark().change;
+    let now = shared.version().change;
     let at = Slot::new(now.get() + 1);
     match shared.apply(at, ClusterTime::from_nanos(at.get()), "ann", now, change) {
         Ok(next) => Ok(next),
@@ -41,11 +41,11 @@ fn add(number: u64, role: Role) -> Change {
 }
 
 /// The configuration after the next stop-sign, if there is one with these new members ready.
-fn turned(shared: &SharedConfig, ready: &[u64]) -> Option<SharedConfig> {
-    let at = Slot::new(shared.mark().change.get() + 1);
+fn after_stop_sign(shared: &SharedConfig, ready: &[u64]) -> Option<SharedConfig> {
+    let at = Slot::new(shared.version().change.get() + 1);
     let next = shared.next_membership(at, |node| ready.contains(&node.get()))?;
-    let mut shared = shared.turn(at, ClusterTime::from_nanos(at.get()), &next);
-    shared.forget_leaving();
+    let mut shared = shared.after_stop_sign(at, ClusterTime::from_nanos(at.get()), &next);
+    shared.clear_leaving_members();
     Some(shared)
 }
 
@@ -59,21 +59,21 @@ fn voters(shared: &SharedConfig) -> Vec<u64> {
 fn a_joining_server_learns_before_it_counts() {
     let shared = changed(&cluster(1), &add(2, Role::Voter)).unwrap();
     assert_eq!(voters(&shared), [1]);
-    assert_eq!(turned(&shared, &[]), None, "no newcomer is ready");
-    let grown = turned(&shared, &[2]).unwrap();
+    assert_eq!(after_stop_sign(&shared, &[]), None, "no newcomer is ready");
+    let grown = after_stop_sign(&shared, &[2]).unwrap();
     assert_eq!(voters(&grown), [1, 2]);
     assert_eq!(grown.epoch(), Epoch::new(2));
     assert_eq!(grown.member(node(2)).unwrap().next, None);
-    assert_eq!(turned(&grown, &[2]), None, "nothing is left to do");
+    assert_eq!(after_stop_sign(&grown, &[2]), None, "nothing is left to do");
 }
 
 #[test]
 fn one_that_is_not_ready_does_not_hold_up_another() {
     let shared = changed(&cluster(3), &add(4, Role::Voter)).unwrap();
     let shared = changed(&shared, &add(5, Role::Voter)).unwrap();
-    let grown = turned(&shared, &[5]).unwrap();
+    let grown = after_stop_sign(&shared, &[5]).unwrap();
     assert_eq!(voters(&grown), [1, 2, 3, 5]);
-    assert_eq!(grown.joining().collect::<Vec<_>>(), [node(4)]);
+    assert_eq!(grown.joining_members().collect::<Vec<_>>(), [node(4)]);
 }
 
 fn drain(number: u64) -> Change {
@@ -96,14 +96,18 @@ fn a_leaving_member_waits_for_a_joining_one_if_all_the_others_drain() {
     for (change, after) in [(leave, vec![1, 3, 4]), (to_vote_only, vec![1, 2, 3, 4])] {
         let goes = changed(&grows, &change).unwrap();
         assert_eq!(
-            turned(&goes, &[]),
+            after_stop_sign(&goes, &[]),
             None,
             "only one that drains would be left"
         );
-        assert_eq!(turned(&goes, &[4]), None, "the newcomer never leads");
-        let gone = turned(&goes, &[3, 4]).unwrap();
+        assert_eq!(
+            after_stop_sign(&goes, &[4]),
+            None,
+            "the newcomer never leads"
+        );
+        let gone = after_stop_sign(&goes, &[3, 4]).unwrap();
         assert_eq!(voters(&gone), after);
-        assert!(gone.is_settled());
+        assert!(gone.has_no_planned_change());
     }
     // Until the new member votes, the planned changes can be taken back.
     let goes = changed(&grows, &Change::Remove { node: node(2) }).unwrap();
@@ -124,8 +128,8 @@ fn a_leaving_member_waits_for_a_joining_one_if_all_the_others_drain() {
 fn a_replaced_member_votes_until_the_new_one_does() {
     let new = member(4, Role::Voter);
     let shared = changed(&cluster(3), &Change::Replace { old: node(3), new }).unwrap();
-    assert_eq!(turned(&shared, &[]), None);
-    let replaced = turned(&shared, &[4]).unwrap();
+    assert_eq!(after_stop_sign(&shared, &[]), None);
+    let replaced = after_stop_sign(&shared, &[4]).unwrap();
     assert_eq!(voters(&replaced), [1, 2, 4]);
     assert_eq!(replaced.member(node(3)), None);
     // If the new member is removed again, the old one stays.
@@ -147,7 +151,7 @@ fn a_joining_server_that_never_came_is_replaced_too() {
     };
     let shared = changed(&shared, &second).unwrap();
     assert_eq!(shared.member(node(4)), None);
-    assert_eq!(voters(&turned(&shared, &[5]).unwrap()), [1, 2, 5]);
+    assert_eq!(voters(&after_stop_sign(&shared, &[5]).unwrap()), [1, 2, 5]);
 }
 
 #[test]
@@ -156,23 +160,26 @@ fn a_voter_leaves_at_the_stop_sign_and_stays_reachable_until_the_epoch_works() {
     assert_eq!(voters(&shared), [1, 2, 3]);
     let at = Slot::new(9);
     let next = shared.next_membership(at, |_| false).unwrap();
-    let mut left = shared.turn(at, ClusterTime::ZERO, &next);
-    assert_eq!((voters(&left), left.leaving().len()), (vec![1, 3], 1));
+    let mut left = shared.after_stop_sign(at, ClusterTime::ZERO, &next);
+    assert_eq!(
+        (voters(&left), left.leaving_members().len()),
+        (vec![1, 3], 1)
+    );
     assert_eq!(left.membership(), next);
-    left.forget_leaving();
-    assert!(left.leaving().is_empty());
+    left.clear_leaving_members();
+    assert!(left.leaving_members().is_empty());
     assert_eq!(SharedConfig::parse(&left.encode()), Ok(left));
 }
 
 #[test]
 fn a_number_is_never_used_twice() {
     let shared = changed(&cluster(3), &Change::Remove { node: node(3) }).unwrap();
-    let shared = turned(&shared, &[]).unwrap();
+    let shared = after_stop_sign(&shared, &[]).unwrap();
     assert_eq!(
         changed(&shared, &add(3, Role::Voter)),
         Err(ChangeConflict::NodeUsed)
     );
-    assert_eq!(shared.node_last(), node(3));
+    assert_eq!(shared.highest_node_id(), node(3));
     assert!(changed(&shared, &add(4, Role::Voter)).is_ok());
 }
 
@@ -209,7 +216,7 @@ fn what_could_not_lead_or_serve_is_refused() {
         changed(&full, &add(10, Role::Voter)),
         Err(ChangeConflict::Members)
     );
-    full = turned(&changed(&full, &remove(9)).unwrap(), &[]).unwrap();
+    full = after_stop_sign(&changed(&full, &remove(9)).unwrap(), &[]).unwrap();
     assert!(changed(&full, &add(10, Role::Voter)).is_ok());
 }
 
@@ -221,14 +228,14 @@ fn a_change_of_mind_is_one_change() {
     };
     let shared = changed(&cluster(3), &role(Role::Observer)).unwrap();
     let kept = changed(&shared, &role(Role::Voter)).unwrap();
-    assert_eq!(turned(&kept, &[]), None);
-    let shared = turned(&shared, &[]).unwrap();
+    assert_eq!(after_stop_sign(&kept, &[]), None);
+    let shared = after_stop_sign(&shared, &[]).unwrap();
     assert_eq!(voters(&shared), [1, 2]);
     assert_eq!(shared.member(node(3)).unwrap().role, Role::Observer);
     // An observer has no vote, and leaves at once.
     let shared = changed(&shared, &Change::Remove { node: node(3) }).unwrap();
     assert_eq!(shared.member(node(3)), None);
-    assert!(shared.leaving().is_empty());
+    assert!(shared.leaving_members().is_empty());
 }
 
 #[test]
@@ -250,19 +257,19 @@ fn an_invitation_is_used_once_and_in_time() {
     );
     let invited = changed(&cluster(1), &invite(false)).unwrap();
     let joined = changed(&invited, &join(2)).unwrap();
-    assert_eq!(joined.joining().collect::<Vec<_>>(), [node(2)]);
+    assert_eq!(joined.joining_members().collect::<Vec<_>>(), [node(2)]);
     assert_eq!(changed(&joined, &join(3)), Err(ChangeConflict::NotInvited));
     let late = ClusterTime::from_nanos(2_000_000);
-    let now = invited.mark().change;
+    let now = invited.version().change;
     let late = invited.apply(Slot::new(9), late, "", now, &join(2));
     assert_eq!(late, Err(Refused::Unfit(ChangeConflict::NotInvited)));
     let revoked = changed(&invited, &Change::Uninvite { secret_hash }).unwrap();
     assert_eq!(changed(&revoked, &join(2)), Err(ChangeConflict::NotInvited));
     let asked = changed(&changed(&cluster(1), &invite(true)).unwrap(), &join(2)).unwrap();
     assert!(!asked.member(node(2)).unwrap().is_in());
-    assert_eq!(turned(&asked, &[2]), None, "no operator approved");
+    assert_eq!(after_stop_sign(&asked, &[2]), None, "no operator approved");
     let approved = changed(&asked, &Change::Approve { node: node(2) }).unwrap();
-    assert_eq!(voters(&turned(&approved, &[2]).unwrap()), [1, 2]);
+    assert_eq!(voters(&after_stop_sign(&approved, &[2]).unwrap()), [1, 2]);
     let again = changed(&approved, &Change::Approve { node: node(2) });
     assert_eq!(again, Err(ChangeConflict::NotAsked));
 }
@@ -346,15 +353,15 @@ proptest! {
         for (what, one, other, role) in steps {
             let role = [Role::Voter, Role::QuorumOnly, Role::Observer][usize::from(role)];
             let change = match what {
-                0 => add(shared.node_last().get() + 1, role),
+                0 => add(shared.highest_node_id().get() + 1, role),
                 1 => Change::Remove { node: node(one) },
                 2 => Change::Role { node: node(one), role },
                 3 => Change::Replace {
                     old: node(one),
-                    new: member(shared.node_last().get() + 1, role),
+                    new: member(shared.highest_node_id().get() + 1, role),
                 },
                 _ => {
-                    if let Some(next) = turned(&shared, &[one, other]) {
+                    if let Some(next) = after_stop_sign(&shared, &[one, other]) {
                         shared = next;
                     }
                     continue;
@@ -369,7 +376,7 @@ proptest! {
             prop_assert_eq!(SharedConfig::parse(&shared.encode()), Ok(shared.clone()));
         }
         let all: Vec<u64> = (1..100).collect();
-        while let Some(next) = turned(&shared, &all) {
+        while let Some(next) = after_stop_sign(&shared, &all) {
             shared = next;
         }
         prop_assert!(shared.members().iter().all(|member| member.next.is_none()), "{:?}", shared);

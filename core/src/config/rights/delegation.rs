@@ -26,7 +26,7 @@ pub struct Identity {
 impl Identity {
     /// The name to which rights, limits and the log refer. `proved` is the name that the client
     /// proved.
-    pub(crate) fn name<'a>(&self, proved: &'a str) -> Cow<'a, str> {
+    pub(crate) fn effective_name<'a>(&self, proved: &'a str) -> Cow<'a, str> {
         match &self.on_behalf_of {
             Some(other) => Cow::Owned(format!("{proved}+{other}")),
             None => Cow::Borrowed(proved),
@@ -34,12 +34,12 @@ impl Identity {
     }
 
     /// Checks whether a client with this proved name can act on behalf of the user.
-    pub(crate) fn check(&self, proved: &str) -> Result<(), &'static str> {
+    pub(crate) fn check_delegation(&self, proved: &str) -> Result<(), &'static str> {
         let Some(other) = &self.on_behalf_of else {
             return Ok(());
         };
         check_name(other)?;
-        if self.name(proved).len() > PRINCIPAL_BYTES_MAX {
+        if self.effective_name(proved).len() > PRINCIPAL_BYTES_MAX {
             return Err("the names of a service and of its user have at most 127 bytes together");
         }
         Ok(())
@@ -66,13 +66,13 @@ impl Rule {
     }
 
     /// Whether the rule gives its right to this user.
-    pub(super) fn is_for(&self, user: &str) -> bool {
+    pub(super) fn applies_to(&self, user: &str) -> bool {
         match user.split_once('+') {
             Some((service, _)) => {
                 let has_limits = self.right.quota != UserQuota::NONE;
-                self.names(service) && (self.service().is_some() || !has_limits)
+                self.names_user(service) && (self.service().is_some() || !has_limits)
             }
-            None => self.names(user),
+            None => self.names_user(user),
         }
     }
 }

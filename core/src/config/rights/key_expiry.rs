@@ -7,12 +7,12 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 /// How long before its expiry an API key is reported.
-const SOON: Duration = Duration::from_hours(30 * 24);
+const EXPIRY_WARNING: Duration = Duration::from_hours(30 * 24);
 
 impl ApiKeyRecord {
     /// Whether the key expires within 30 days.
-    pub fn ends_soon(&self, now: ClusterTime) -> bool {
-        self.until.since(now) <= SOON
+    pub fn is_expiring_soon(&self, now: ClusterTime) -> bool {
+        self.until.since(now) <= EXPIRY_WARNING
     }
 }
 

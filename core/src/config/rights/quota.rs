@@ -26,7 +26,7 @@ impl UserQuota {
     };
 
     /// The limits of a user with two rights: the higher ones.
-    fn or(self, other: Self) -> Self {
+    fn most_permissive(self, other: Self) -> Self {
         let most = |one: Option<NonZeroU32>, other: Option<_>| Some(one?.max(other?));
         Self {
             locks: most(self.locks, other.locks),
@@ -35,7 +35,7 @@ impl UserQuota {
     }
 
     /// The limits when both apply: the lower ones.
-    pub(crate) fn and(self, other: Self) -> Self {
+    pub(crate) fn most_restrictive(self, other: Self) -> Self {
         let least = |one: Option<NonZeroU32>, other| one.into_iter().chain(other).min();
         Self {
             locks: least(self.locks, other.locks),
@@ -56,19 +56,21 @@ impl UserLimits<'_> {
     /// The limits for this lock, or for any lock of the zone. One rule that allows the lock is
     /// enough, so the highest limits apply. For users of a service, rules for `SERVICE+*` replace
     /// those for the service: a service without limits can have users with limits.
-    pub(crate) fn of(&self, lock: Option<&[u8]>) -> UserQuota {
-        let allows = |rule: &&Rule| lock.is_none_or(|lock| rule.right.locks.has(lock));
+    pub(crate) fn quota_for(&self, lock: Option<&[u8]>) -> UserQuota {
+        let allows = |rule: &&Rule| lock.is_none_or(|lock| rule.right.locks.contains(lock));
         let rules = || self.rules.iter().copied().filter(allows);
         let are_replaced = self.is_served && rules().any(|rule| rule.service().is_some());
         let counted = rules().filter(|rule| !are_replaced || rule.service().is_some());
         let quotas = counted.map(|rule| rule.right.quota);
-        quotas.reduce(UserQuota::or).unwrap_or_default()
+        quotas
+            .reduce(UserQuota::most_permissive)
+            .unwrap_or_default()
     }
 }
 
 impl Rights {
     /// The limits of a user for the locks of a zone.
-    pub(crate) fn limits(&self, user: &str, zone: ZoneId) -> UserLimits<'_> {
+    pub(crate) fn user_limits(&self, user: &str, zone: ZoneId) -> UserLimits<'_> {
         let rules = self.rules_for(user).filter(|rule| {
             let right = &rule.right;
             user != ROOT
@@ -82,7 +84,7 @@ impl Rights {
     }
 
     /// Whether any rule limits the number of locks.
-    pub(crate) fn limit_locks(&self) -> bool {
+    pub(crate) fn has_lock_quota(&self) -> bool {
         let mut quotas = self.rules.iter().map(|rule| rule.right.quota);
         quotas.any(|quota| quota.locks.is_some())
     }

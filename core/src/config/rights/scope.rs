@@ -1,7 +1,7 @@
 //! Finds the locks that a user's rights cover. `node::rights` decides by it about each request.
 
 use super::{Locks, ROOT, Right, Rights, Rule, SERVER, Verb};
-use crate::base::hash::hash64_after;
+use crate::base::hash::hash64_seeded;
 use crate::base::ids::ZoneId;
 use alloc::vec::Vec;
 
@@ -20,18 +20,18 @@ impl PermittedLocks<'_> {
     };
 
     /// Whether it includes the lock with these canonical bytes.
-    pub fn has(&self, lock: &[u8]) -> bool {
-        self.is_all || self.some.iter().any(|locks| locks.has(lock))
+    pub fn contains(&self, lock: &[u8]) -> bool {
+        self.is_all || self.some.iter().any(|locks| locks.contains(lock))
     }
 
     /// Whether a rule that includes this lock names one of its pairs.
-    pub(crate) fn names(&self, lock: &[u8], pair: &[u8]) -> bool {
+    pub(crate) fn has_rule_naming_pair(&self, lock: &[u8], pair: &[u8]) -> bool {
         let mut rules = self.some.iter();
-        rules.any(|locks| locks.has(lock) && locks.names(pair))
+        rules.any(|locks| locks.contains(lock) && locks.has_pair_named(pair))
     }
 
-    /// The most patterns with which [`Self::has`] compares a lock.
-    pub(crate) const fn patterns(&self) -> usize {
+    /// The most patterns with which [`Self::contains`] compares a lock.
+    pub(crate) const fn pattern_count(&self) -> usize {
         if self.is_all { 0 } else { self.some.len() }
     }
 
@@ -44,12 +44,12 @@ impl PermittedLocks<'_> {
                 Locks::One(bytes) => (2, bytes.as_slice()),
                 Locks::With(bytes) => (3, bytes.as_slice()),
             };
-            hash64_after(hash64_after(hash, &[kind]), bytes)
+            hash64_seeded(hash64_seeded(hash, &[kind]), bytes)
         })
     }
 
     /// Whether it includes all locks.
-    pub const fn has_all(&self) -> bool {
+    pub const fn contains_all(&self) -> bool {
         self.is_all
     }
 
@@ -62,7 +62,7 @@ impl PermittedLocks<'_> {
 impl Rights {
     /// The rules that give rights to a user.
     pub(super) fn rules_for(&self, user: &str) -> impl Iterator<Item = &Rule> {
-        self.rules.iter().filter(move |rule| rule.is_for(user))
+        self.rules.iter().filter(move |rule| rule.applies_to(user))
     }
 
     /// The rights that rules give to a user.
@@ -72,7 +72,12 @@ impl Rights {
 
     /// The locks of `zone` on which a user may do `verb`. Without a zone, only rules for all zones
     /// count.
-    pub fn reach(&self, user: &str, verb: Verb, zone: Option<ZoneId>) -> PermittedLocks<'_> {
+    pub fn permitted_locks(
+        &self,
+        user: &str,
+        verb: Verb,
+        zone: Option<ZoneId>,
+    ) -> PermittedLocks<'_> {
         if user == ROOT || user == SERVER && verb == Verb::Read {
             return PermittedLocks::ALL;
         }

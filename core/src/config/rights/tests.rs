@@ -21,7 +21,7 @@ fn genesis() -> SharedConfig {
 }
 
 fn try_change(shared: &SharedConfig, change: &Change) -> Result<SharedConfig, Refused> {
-    let (at, seen) = (shared.mark().change.get() + 1, shared.mark().change);
+    let (at, seen) = (shared.version().change.get() + 1, shared.version().change);
     shared.apply(
         Slot::new(at),
         ClusterTime::from_nanos(at),
@@ -71,7 +71,7 @@ fn key(user: &str, text: &str, is_only: bool) -> Change {
 
 fn with_rules(rules: &[Rule]) -> Rights {
     let mut rights = Rights::default();
-    rules.iter().for_each(|rule| rights.allow(rule).unwrap());
+    rules.iter().for_each(|rule| rights.add_rule(rule).unwrap());
     rights
 }
 
@@ -87,15 +87,15 @@ fn a_rule_allows_what_its_verb_says_and_no_more() {
     for (verb, allowed) in allowed {
         let rights = with_rules(&[rule("ci", verb, under("deploy/"), Some(1))]);
         for wanted in Verb::ALL {
-            let reach = |user, zone| rights.reach(user, wanted, zone);
+            let reach = |user, zone| rights.permitted_locks(user, wanted, zone);
             let reached = reach("ci", Some(ZoneId::new(1)));
             let is_allowed = allowed.contains(&wanted);
             assert_eq!(
-                reached.has(b"deploy/prod"),
+                reached.contains(b"deploy/prod"),
                 is_allowed,
                 "{verb:?} {wanted:?}"
             );
-            assert!(!reached.has(b"deploy") && !reached.has_all());
+            assert!(!reached.contains(b"deploy") && !reached.contains_all());
             assert_eq!(reached.is_empty(), !is_allowed);
             assert!(reach("ci", Some(ZoneId::new(0))).is_empty(), "another zone");
             assert!(reach("ci", None).is_empty(), "all zones");
@@ -115,16 +115,28 @@ fn a_star_stands_for_the_rest_of_a_name() {
     ];
     let rights = with_rules(&rules);
     let zone = Some(ZoneId::new(7));
-    let web = rights.reach("cert:web/7", Verb::Lock, zone);
-    assert!(web.has(b"a") && !web.has(b"ab") && !web.has_all());
-    assert!(rights.reach("cert:web", Verb::Lock, zone).is_empty());
-    assert!(rights.reach("any-user", Verb::Read, None).has_all());
+    let web = rights.permitted_locks("cert:web/7", Verb::Lock, zone);
+    assert!(web.contains(b"a") && !web.contains(b"ab") && !web.contains_all());
+    assert!(
+        rights
+            .permitted_locks("cert:web", Verb::Lock, zone)
+            .is_empty()
+    );
+    assert!(
+        rights
+            .permitted_locks("any-user", Verb::Read, None)
+            .contains_all()
+    );
 }
 
 #[test]
 fn a_beginning_means_certificates_only_if_it_says_so() {
     let read = |user: &str| with_rules(&[rule(user, Verb::Read, Locks::All, None)]);
-    let may = |rights: &Rights, user| rights.reach(user, Verb::Read, None).has_all();
+    let may = |rights: &Rights, user| {
+        rights
+            .permitted_locks(user, Verb::Read, None)
+            .contains_all()
+    };
     for beginning in ["c*", "cert*"] {
         let rights = read(beginning);
         assert!(may(&rights, "certbot") && !may(&rights, "cert:web"));
@@ -135,17 +147,24 @@ fn a_beginning_means_certificates_only_if_it_says_so() {
 #[test]
 fn a_client_that_proved_nothing_has_no_rule() {
     let rights = with_rules(&[rule("*", Verb::Read, Locks::All, None)]);
-    assert!(rights.reach("anonymous", Verb::Read, None).is_empty());
+    assert!(
+        rights
+            .permitted_locks("anonymous", Verb::Read, None)
+            .is_empty()
+    );
 }
 
 #[test]
 fn the_clusters_own_need_no_rules() {
     let rights = Rights::default();
     for verb in Verb::ALL {
-        assert!(rights.reach("root", verb, None).has_all());
+        assert!(rights.permitted_locks("root", verb, None).contains_all());
         let is_read = verb == Verb::Read;
-        assert_eq!(rights.reach("server", verb, None).has_all(), is_read);
-        assert!(rights.reach("ann", verb, None).is_empty());
+        assert_eq!(
+            rights.permitted_locks("server", verb, None).contains_all(),
+            is_read
+        );
+        assert!(rights.permitted_locks("ann", verb, None).is_empty());
     }
 }
 
@@ -155,7 +174,7 @@ fn a_caller_is_identified_by_its_credentials() {
     let until = shared.rights().keys()[0].until;
     let before = ClusterTime::from_nanos(until.as_nanos() - 1);
     let of = |key: &str| Principal::Key(KeyHash::of(key));
-    let user = |principal, now| shared.rights().user(principal, now);
+    let user = |principal, now| shared.rights().authenticate(principal, now);
     assert_eq!(user(of("k1"), before), Ok(User::Named("ci")));
     assert_eq!(user(of("k2"), before), Err(Unauthenticated::UnknownKey));
     assert_eq!(user(Principal::Local, before), Ok(User::Local));
@@ -255,8 +274,8 @@ fn a_configuration_without_users_is_written_as_before() {
         ..plain.clone()
     };
     assert_ne!(
-        twin.hash_after(plain.mark(), ClusterTime::ZERO, ""),
-        plain.hash_after(plain.mark(), ClusterTime::ZERO, "")
+        twin.hash_after(plain.version(), ClusterTime::ZERO, ""),
+        plain.hash_after(plain.version(), ClusterTime::ZERO, "")
     );
 }
 
@@ -311,7 +330,7 @@ fn what_has_no_room_is_refused() {
             user: user(number),
             right: right.clone(),
         };
-        shared.rights.allow(&rule).unwrap();
+        shared.rights.add_rule(&rule).unwrap();
     }
     let one_more = Change::Allow(rule("ci", Verb::Lock, Locks::All, None));
     assert_eq!(refused(&shared, &one_more), ChangeConflict::Rules);
@@ -332,7 +351,10 @@ fn what_has_no_room_is_refused() {
             is_only: false,
             right: Some(right.clone()).filter(|_| number < RULES_MAX),
         };
-        let (at, seen) = (shared.mark().change.get() + (1 << 50), shared.mark().change);
+        let (at, seen) = (
+            shared.version().change.get() + (1 << 50),
+            shared.version().change,
+        );
         let by = "x".repeat(HOLDER_BYTES_MAX);
         let next = shared.apply(
             Slot::new(at),
@@ -366,7 +388,7 @@ fn a_key_in_use_is_one_that_has_not_ended_and_that_no_newer_one_replaces() {
     add("bob", "bob's second", 40);
     let ends = |now| {
         let keys = rights.keys_in_use(now).into_iter();
-        keys.filter(|key| key.ends_soon(now))
+        keys.filter(|key| key.is_expiring_soon(now))
             .map(|key| key.hash)
             .collect::<Vec<_>>()
     };
@@ -433,7 +455,11 @@ fn a_service_that_acts_on_behalf_of_a_user_has_its_own_rights() {
         rule("alice", Verb::Lock, Locks::All, None),
     ];
     let rights = with_rules(&rules);
-    let may = |user: &str, lock: &[u8]| rights.reach(user, Verb::Lock, None).has(lock);
+    let may = |user: &str, lock: &[u8]| {
+        rights
+            .permitted_locks(user, Verb::Lock, None)
+            .contains(lock)
+    };
     let limit = |user: &str, lock: &[u8]| locks_max(&rights, user, lock);
     for name in ["alice", "root", "server"] {
         let both = format!("dfs+{name}");
@@ -453,8 +479,8 @@ fn a_service_that_acts_on_behalf_of_a_user_has_its_own_rights() {
             principal: Principal::Certificate("dfs"),
             on_behalf_of: Some(other.into()),
         };
-        assert_eq!(identity.name("dfs"), format!("dfs+{other}"));
-        identity.check("dfs")
+        assert_eq!(identity.effective_name("dfs"), format!("dfs+{other}"));
+        identity.check_delegation("dfs")
     };
     assert_eq!(check(&long), Ok(()));
     for name in ["", "a+b", "*", "\u{e9}", &format!("{long}x")] {
@@ -464,7 +490,9 @@ fn a_service_that_acts_on_behalf_of_a_user_has_its_own_rights() {
 
 /// The most locks that a user may have when it takes this one.
 fn locks_max(rights: &Rights, user: &str, lock: &[u8]) -> Option<u32> {
-    let quota = rights.limits(user, ZoneId::new(0)).of(Some(lock));
+    let quota = rights
+        .user_limits(user, ZoneId::new(0))
+        .quota_for(Some(lock));
     quota.locks.map(NonZeroU32::get)
 }
 

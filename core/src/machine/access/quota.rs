@@ -23,8 +23,10 @@ impl UserAllowance<'_> {
     /// Refuses a claim that would give the user `wanted` of these locks, if that is too many.
     pub(in crate::machine) fn check(&self, parts: &LockSet, wanted: usize) -> Result<(), Refusal> {
         let keys = parts.iter().map(|part| part.key.as_bytes());
-        let quotas = keys.map(|key| self.limits.of(Some(key)));
-        let max = quotas.fold(UserQuota::NONE, UserQuota::and).locks;
+        let quotas = keys.map(|key| self.limits.quota_for(Some(key)));
+        let max = quotas
+            .fold(UserQuota::NONE, UserQuota::most_restrictive)
+            .locks;
         let has_room = |max| u32::try_from(self.has + wanted).is_ok_and(|locks| locks <= max);
         let Some(max) = max.map(NonZeroU32::get).filter(|max| !has_room(*max)) else {
             return Ok(());
@@ -36,14 +38,14 @@ impl UserAllowance<'_> {
 
 impl Acquire {
     /// How many locks the claim counts for its user. A claim for any of several counts as one.
-    pub(in crate::machine) fn locks_counted(&self) -> usize {
+    pub(in crate::machine) fn quota_lock_count(&self) -> usize {
         self.any.map_or_else(|| self.parts.count(), |_| 1)
     }
 }
 
 impl Machine {
     /// Whether a request is known from an earlier attempt, so that it starts nothing new.
-    pub(crate) fn has_request(&self, zone: ZoneId, client: RetryIdentity) -> bool {
+    pub(crate) fn is_known_request(&self, zone: ZoneId, client: RetryIdentity) -> bool {
         match client {
             RetryIdentity::None => false,
             RetryIdentity::Key(id) => {
@@ -51,7 +53,9 @@ impl Machine {
                 known.is_some_and(|known| known.forget_at > self.stamp)
             }
             RetryIdentity::Session { id, seq, .. } => {
-                let session = self.session_of(zone, id).map(|at| self.sessions.at(at));
+                let session = self
+                    .find_live_session(zone, id)
+                    .map(|at| self.sessions.at(at));
                 let mut answers = session.into_iter().flat_map(|session| &session.answers);
                 answers.any(|answer| answer.seq == seq)
             }
@@ -59,7 +63,7 @@ impl Machine {
     }
 
     /// What a user may have in a zone. `None` if no rule limits the number of locks.
-    pub(in crate::machine) fn allowance<'a>(
+    pub(in crate::machine) fn user_allowance<'a>(
         &'a self,
         zone: ZoneId,
         user: &'a [u8],
@@ -68,31 +72,33 @@ impl Machine {
         let is_enforced = self.level >= Level::IN_TIME && rights.enforcement() == Enforcement::On;
         let name = core::str::from_utf8(user).unwrap_or_default();
         // Most clusters have no such limit, and need not search the rules for each claim.
-        if !is_enforced || name.is_empty() || !rights.limit_locks() {
+        if !is_enforced || name.is_empty() || !rights.has_lock_quota() {
             return None;
         }
 
         Some(UserAllowance {
             user: name,
             zone: self.shared.zones().get(&zone).map_or("", |zone| &zone.name),
-            limits: rights.limits(name, zone),
+            limits: rights.user_limits(name, zone),
             has: self.users.get(zone, user).map_or(0, |user| user.locks),
         })
     }
 
     /// Whether a command exceeds a limit of its user or its zone as things are. Until an entry
     /// has removed them, expired locks and sessions count.
-    pub(in crate::machine) fn is_full_for(&self, command: &Command) -> bool {
+    pub(in crate::machine) fn is_over_quota(&self, command: &Command) -> bool {
         let zone = command.zone;
         if let Operation::Acquire(acquire) = &command.operation {
-            let allowance = self.allowance(zone, &command.principal);
-            let allowed = allowance.map(|of| of.check(&acquire.parts, acquire.locks_counted()));
+            let allowance = self.user_allowance(zone, &command.principal);
+            let allowed = allowance.map(|of| of.check(&acquire.parts, acquire.quota_lock_count()));
             let free = acquire.wait_ms == 0;
             matches!(allowed, Some(Err(_)))
-                || self.exceeded(zone, acquire.parts.count(), free).is_some()
+                || self
+                    .exceeded_zone_limit(zone, acquire.parts.count(), free)
+                    .is_some()
         } else if let Operation::Convert(convert) = &command.operation {
             let parts = convert.parts.count();
-            convert.wait_ms > 0 && self.exceeded(zone, parts, false).is_some()
+            convert.wait_ms > 0 && self.exceeded_zone_limit(zone, parts, false).is_some()
         } else if let Operation::OpenSession { identifier, .. } = &command.operation {
             let judged = self.plan_session(command, identifier);
             matches!(judged, Err(Refusal::Quota { .. }))

@@ -30,7 +30,7 @@ pub(in crate::machine) struct RecheckPass {
 
 impl Machine {
     /// Begins a pass if the present entry has taken something from the configuration `old`.
-    pub(in crate::machine) fn plan_recheck(&mut self, old: &SharedConfig) {
+    pub(in crate::machine) fn begin_recheck_if_needed(&mut self, old: &SharedConfig) {
         let (had, has) = (old.rights(), self.shared.rights());
         let rights =
             had.enforcement() != has.enforcement() || !has.rules().starts_with(had.rules());
@@ -41,7 +41,7 @@ impl Machine {
             self.recheck = Some(RecheckPass {
                 rights: rights || running.rights,
                 servers: servers || running.servers,
-                before: LogPosition::after(self.applied.next()).ticket(),
+                before: LogPosition::first_after(self.applied.next()).ticket_id(),
                 after: running.after,
                 again: self.recheck.is_some(),
             });
@@ -56,7 +56,7 @@ impl Machine {
         let (mut claims, mut keys, mut last) = (Vec::new(), 0, None);
         for (at, ticket) in self.unchecked_claims(recheck) {
             claims.push(at);
-            keys += self.keys_wanted(at);
+            keys += self.wanted_key_count(at);
             if keys >= self.limits.expiry_batch {
                 last = Some((ticket.zone, ticket.id));
                 break;
@@ -68,7 +68,7 @@ impl Machine {
             ..recheck
         });
         if recheck.servers {
-            self.leave_removed(&claims, self.stamp);
+            self.on_servers_removed(&claims, self.stamp);
         }
         if recheck.rights {
             self.end_forbidden_waits(&claims, self.stamp);
@@ -86,20 +86,20 @@ impl Machine {
             } else {
                 Unbounded
             };
-            let claims = self.tickets.listed(*zone, from);
+            let claims = self.tickets.iter_from(*zone, from);
             claims.take_while(move |(_, ticket)| ticket.id < recheck.before)
         })
     }
 
     /// Whether a claim's user may have lost a right without a check.
-    pub(in crate::machine) fn awaits_recheck(&self, ticket: &Ticket) -> bool {
+    pub(in crate::machine) fn needs_recheck(&self, ticket: &Ticket) -> bool {
         self.recheck
             .is_some_and(|recheck| recheck.rights && ticket.id < recheck.before)
     }
 
     /// Checks the rights for a claim that may be served before the pass reaches it.
     pub(in crate::machine) fn recheck_early(&mut self, at: Ref<Ticket>) {
-        if self.recheck.is_some() && self.awaits_recheck(self.tickets.at(at)) {
+        if self.recheck.is_some() && self.needs_recheck(self.tickets.at(at)) {
             self.end_forbidden_waits(&[at], self.stamp);
         }
     }

@@ -24,7 +24,9 @@ impl Machine {
     pub(in crate::machine) fn is_outdated(&self, command: &Command) -> bool {
         let checked = command.validity.checked;
         command.validity.until < self.stamp
-            || checked.is_some_and(|by| self.has_new_rights(by) || self.kills_too_much(command))
+            || checked.is_some_and(|by| {
+                self.has_rights_changed_since(by) || self.is_kill_beyond_rights(command)
+            })
     }
 
     /// The same for a renewal or keep-alive in an entry with the time `clock`. Only one that names a ttl
@@ -37,11 +39,12 @@ impl Machine {
         let names_ttl =
             matches!(command.operation, Operation::Renew { ttl_ms, .. } if ttl_ms.is_some());
         let checked = command.validity.checked.filter(|_| names_ttl);
-        command.validity.until < clock || checked.is_some_and(|by| self.has_new_rights(by))
+        command.validity.until < clock
+            || checked.is_some_and(|by| self.has_rights_changed_since(by))
     }
 
     /// Whether users or their rights may have changed since the change `last`.
-    pub(crate) fn has_new_rights(&self, last: ChangeId) -> bool {
+    pub(crate) fn has_rights_changed_since(&self, last: ChangeId) -> bool {
         let changes = self.shared.history().rev();
         let mut new = (1..).zip(changes.take_while(|past| past.mark.change > last));
         // The history has only the latest changes.
@@ -51,50 +54,51 @@ impl Machine {
     /// Whether a command ends a session that has taken a lock, since the server's check, which the
     /// user may not take from it. In a large session, an older grant that has joined it since is not
     /// checked: no client knows of that one (`delivery/undelivered.rs`).
-    fn kills_too_much(&self, command: &Command) -> bool {
+    fn is_kill_beyond_rights(&self, command: &Command) -> bool {
         let Operation::Kill(kill) = &command.operation else {
             return false;
         };
-        let Some(reach) = self.reach_of(command.zone, &command.principal, Verb::Force) else {
+        let Some(reach) = self.permitted_locks(command.zone, &command.principal, Verb::Force)
+        else {
             return false;
         };
         let (session, checked) = ((command.zone, kill.session), command.validity.checked_fence);
-        let grants = self.keys_held_down_from(session, None);
+        let grants = self.session_keys_descending(session, None);
         let grants = grants.take_while(|(fence, _)| Some(*fence) > checked);
         let held = grants.flat_map(|(_, keys)| keys);
-        let mut locks = held.chain(self.keys_wanted_in(session));
-        locks.any(|lock| !reach.has(lock))
+        let mut locks = held.chain(self.session_keys_requested(session));
+        locks.any(|lock| !reach.contains(lock))
     }
 
     /// The locks of a zone for which a user has a right. None if there is no limit.
-    fn reach_of(&self, zone: ZoneId, user: &[u8], verb: Verb) -> Option<PermittedLocks<'_>> {
+    fn permitted_locks(&self, zone: ZoneId, user: &[u8], verb: Verb) -> Option<PermittedLocks<'_>> {
         let rights = self.shared.rights();
         let is_enforced = self.level >= Level::IN_TIME && rights.enforcement() == Enforcement::On;
         let user = core::str::from_utf8(user).ok();
         let user = user.filter(|user| is_enforced && !user.is_empty())?;
-        let reach = rights.reach(user, verb, Some(zone));
-        (!reach.has_all()).then_some(reach)
+        let reach = rights.permitted_locks(user, verb, Some(zone));
+        (!reach.contains_all()).then_some(reach)
     }
 
     /// Whether a claim is for a lock outside of `reach`.
-    fn wants_more_than(&self, ticket: &Ticket, reach: &PermittedLocks<'_>) -> bool {
+    fn has_lock_outside(&self, ticket: &Ticket, reach: &PermittedLocks<'_>) -> bool {
         // A claim for any of several locks returns to the others if its offer ends.
         let others = ticket.callers.iter().flat_map(|callers| &callers.others);
         let others = others.map(|part| part.key.as_bytes());
-        let mut locks = self.locks_wanted(ticket).chain(others);
-        locks.any(|lock| !reach.has(lock))
+        let mut locks = self.keys_requested(ticket).chain(others);
+        locks.any(|lock| !reach.contains(lock))
     }
 
     /// Whether the user of a waiting claim still has the right to its locks.
-    pub(in crate::machine) fn is_allowed(&self, ticket: &Ticket) -> bool {
+    pub(in crate::machine) fn is_ticket_allowed(&self, ticket: &Ticket) -> bool {
         let user = self.user_of_claim(ticket);
-        let reach = user.and_then(|user| self.reach_of(user.zone, &user.name, Verb::Lock));
-        reach.is_none_or(|reach| !self.wants_more_than(ticket, &reach))
+        let reach = user.and_then(|user| self.permitted_locks(user.zone, &user.name, Verb::Lock));
+        reach.is_none_or(|reach| !self.has_lock_outside(ticket, &reach))
     }
 
     /// Whether a claim is about to end, because its user has lost the right for it.
     pub(in crate::machine) fn has_lost_right(&self, ticket: &Ticket) -> bool {
-        self.awaits_recheck(ticket) && !self.is_allowed(ticket)
+        self.needs_recheck(ticket) && !self.is_ticket_allowed(ticket)
     }
 
     /// Ends those of `claims` that wait for locks which their users may no longer have. Otherwise a
@@ -111,10 +115,11 @@ impl Machine {
                 return false;
             };
             let reach = reaches.entry((user.zone, &user.name));
-            let reach = reach.or_insert_with(|| self.reach_of(user.zone, &user.name, Verb::Lock));
+            let reach =
+                reach.or_insert_with(|| self.permitted_locks(user.zone, &user.name, Verb::Lock));
             reach
                 .as_ref()
-                .is_some_and(|reach| self.wants_more_than(ticket, reach))
+                .is_some_and(|reach| self.has_lock_outside(ticket, reach))
         };
         let forbidden: Vec<Ref<Ticket>> = claims.iter().copied().filter(is_forbidden).collect();
         // The end of each ticket wakes its locks later.

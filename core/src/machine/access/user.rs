@@ -18,40 +18,40 @@ impl Machine {
 
     /// The user of a waiting claim, if any. The user of a conversion is that of its grant.
     pub(in crate::machine) fn user_of_claim(&self, ticket: &Ticket) -> Option<&User> {
-        let converted = ticket.converts().map(|at| self.grants.at(at));
+        let converted = ticket.converted_grant().map(|at| self.grants.at(at));
         let user = converted.map_or_else(|| ticket.user(), |grant| grant.user);
         user.map(|at| self.users.at(at))
     }
 
     /// The record of the user who sent a command that is about to get locks or to wait. It is created if necessary.
-    pub(in crate::machine) fn user_for(&mut self, command: &Command) -> Option<Ref<User>> {
+    pub(in crate::machine) fn ensure_user(&mut self, command: &Command) -> Option<Ref<User>> {
         let (zone, name) = (command.zone, &*command.principal);
         let counts = !name.is_empty() && self.level >= Level::IN_TIME;
-        counts.then(|| self.users.record_of(zone, name))
+        counts.then(|| self.users.get_or_insert(zone, name))
     }
 
     /// How many locks a waiting claim counts for its user. A claim for any of several locks counts as one.
-    pub(in crate::machine) fn locks_counted(&self, ticket: &Ticket) -> usize {
+    pub(in crate::machine) fn ticket_quota_count(&self, ticket: &Ticket) -> usize {
         if ticket.user().is_none() {
             0
         } else if ticket.wants_any() {
             1
         } else {
-            self.locks_wanted(ticket).count()
+            self.keys_requested(ticket).count()
         }
     }
 
     /// How many locks a grant counts for its user. The counters of limits do not count.
-    pub(in crate::machine) fn locks_counted_of(&self, grant: Ref<Grant>) -> usize {
-        self.locks_held(self.grants.at(grant)).count()
+    pub(in crate::machine) fn grant_quota_count(&self, grant: Ref<Grant>) -> usize {
+        self.visible_keys_held(self.grants.at(grant)).count()
     }
 
     /// The users of all grants and waiting claims, with the number of locks of each.
     pub(in crate::machine) fn locks_by_user(&self) -> Vec<(Option<Ref<User>>, usize)> {
         let held = self.grants.iter();
-        let held = held.map(|(at, grant)| (grant.user, self.locks_counted_of(at)));
+        let held = held.map(|(at, grant)| (grant.user, self.grant_quota_count(at)));
         let wanted = self.tickets.iter();
-        let wanted = wanted.map(|(_, ticket)| (ticket.user(), self.locks_counted(ticket)));
+        let wanted = wanted.map(|(_, ticket)| (ticket.user(), self.ticket_quota_count(ticket)));
         let all = held.chain(wanted);
         all.filter(|(user, _)| user.is_some()).collect()
     }

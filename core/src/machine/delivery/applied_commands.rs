@@ -37,7 +37,7 @@ impl Default for AppliedCommands {
 
 impl AppliedCommands {
     /// Returns whether `command_id` is new, and marks it as applied.
-    pub(in crate::machine) fn take(&mut self, command_id: CommandId) -> bool {
+    pub(in crate::machine) fn insert(&mut self, command_id: CommandId) -> bool {
         if command_id.boot < self.boot {
             return false;
         }
@@ -48,11 +48,11 @@ impl AppliedCommands {
             self.seen.fill(0);
         }
         if command_id.seq > self.highest {
-            self.slide(command_id.seq);
+            self.slide_window(command_id.seq);
         } else if self.highest - command_id.seq >= WINDOW {
             return false;
         }
-        let Some((word, bit)) = self.bit(command_id.seq) else {
+        let Some((word, bit)) = self.word_and_mask(command_id.seq) else {
             return false;
         };
         let new = *word & bit == 0;
@@ -61,7 +61,7 @@ impl AppliedCommands {
     }
 
     /// Whether `command_id` was applied, or is too old to know.
-    pub(in crate::machine) fn has(&self, command_id: CommandId) -> bool {
+    pub(in crate::machine) fn contains(&self, command_id: CommandId) -> bool {
         if command_id.boot != self.boot {
             return command_id.boot < self.boot;
         }
@@ -73,12 +73,12 @@ impl AppliedCommands {
         self.highest - command_id.seq >= WINDOW || word & (1 << (at % WORD_BITS)) != 0
     }
 
-    fn slide(&mut self, highest: u64) {
+    fn slide_window(&mut self, highest: u64) {
         if highest - self.highest >= WINDOW {
             self.seen.fill(0);
         } else {
             for seq in self.highest + 1..=highest {
-                if let Some((word, bit)) = self.bit(seq) {
+                if let Some((word, bit)) = self.word_and_mask(seq) {
                     *word &= !bit;
                 }
             }
@@ -86,7 +86,7 @@ impl AppliedCommands {
         self.highest = highest;
     }
 
-    fn bit(&mut self, seq: u64) -> Option<(&mut u64, u64)> {
+    fn word_and_mask(&mut self, seq: u64) -> Option<(&mut u64, u64)> {
         let at = usize::try_from(seq % WINDOW).ok()?;
         let word = self.seen.get_mut(at / WORD_BITS)?;
         Some((word, 1 << (at % WORD_BITS)))

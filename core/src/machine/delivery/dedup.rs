@@ -1,6 +1,6 @@
 //! Executes each request once, and answers retries (docs/GUARANTEES.md, promise 7, rule 38).
 
-use crate::base::hash::{hash64, hash64_after};
+use crate::base::hash::{hash64, hash64_seeded};
 use crate::base::ids::{Fence, RequestId, RequestSeq, SessionId, Version, ZoneId};
 use crate::base::level::Level;
 use crate::base::limits::DEDUPE_MS;
@@ -9,7 +9,7 @@ use crate::collections::table::Ref;
 use crate::machine::store::records::{
     KeyedRequest, NumberedOutcome, RequestOutcome, Requester, Session,
 };
-use crate::machine::{LogPosition, Machine, u64_of};
+use crate::machine::{LogPosition, Machine, len_to_u64};
 use crate::protocol::answer::{Answer, Event, Refusal, Table as Limited};
 use crate::protocol::command::{Acquire, Command, Force, Operation, RetryIdentity, Write};
 use crate::protocol::lock_set::LockSet;
@@ -62,22 +62,22 @@ const FORGET_STEP: u64 = 1_000_000_000;
 fn content_hash(command: &Command, scratch: &mut Vec<u8>) -> u64 {
     scratch.clear();
     match &command.operation {
-        Operation::Acquire(acquire) => put_claim(scratch, acquire),
+        Operation::Acquire(acquire) => write_claim(scratch, acquire),
         Operation::Release { key, fence, all } => {
             let kind = if *all { 11 } else { 2 };
-            fixed(scratch, kind, &[fence.get()]);
+            write_kind_and_numbers(scratch, kind, &[fence.get()]);
             scratch.extend_from_slice(key.as_bytes());
         }
         Operation::Transfer { key, fence, to } => {
-            fixed(scratch, 20, &[fence.get(), to.get()]);
+            write_kind_and_numbers(scratch, 20, &[fence.get(), to.get()]);
             scratch.extend_from_slice(key.as_bytes());
         }
         Operation::Renew { key, fence, ttl_ms } => {
-            fixed(scratch, 3, &[fence.get(), ttl_ms.unwrap_or(u64::MAX)]);
+            write_kind_and_numbers(scratch, 3, &[fence.get(), ttl_ms.unwrap_or(u64::MAX)]);
             scratch.extend_from_slice(key.as_bytes());
         }
-        Operation::Cancel { ticket } => fixed(scratch, 4, &[ticket.get()]),
-        Operation::Confirm { ticket } => fixed(scratch, 5, &[ticket.get()]),
+        Operation::Cancel { ticket } => write_kind_and_numbers(scratch, 4, &[ticket.get()]),
+        Operation::Confirm { ticket } => write_kind_and_numbers(scratch, 5, &[ticket.get()]),
         Operation::OpenSession {
             ttl_ms,
             identifier,
@@ -85,9 +85,9 @@ fn content_hash(command: &Command, scratch: &mut Vec<u8>) -> u64 {
             grace_ms,
         } => {
             if let Some(grace_ms) = grace_ms {
-                fixed(scratch, 27, &[*grace_ms]);
+                write_kind_and_numbers(scratch, 27, &[*grace_ms]);
             }
-            fixed(scratch, if *threads { 26 } else { 6 }, &[*ttl_ms]);
+            write_kind_and_numbers(scratch, if *threads { 26 } else { 6 }, &[*ttl_ms]);
             scratch.extend_from_slice(identifier);
         }
         Operation::KeepAlive { session } => {
@@ -99,85 +99,88 @@ fn content_hash(command: &Command, scratch: &mut Vec<u8>) -> u64 {
             scratch.extend_from_slice(&session.get().to_le_bytes());
         }
         Operation::Resize { key, capacity } => {
-            fixed(scratch, 9, &[u64::from(*capacity)]);
+            write_kind_and_numbers(scratch, 9, &[u64::from(*capacity)]);
             scratch.extend_from_slice(key.as_bytes());
         }
         Operation::Convert(convert) => {
-            let numbers = [convert.fence.get(), u64_of(convert.parts.count())];
-            fixed(scratch, 12, &numbers);
-            put_parts(scratch, &convert.parts);
+            let numbers = [convert.fence.get(), len_to_u64(convert.parts.count())];
+            write_kind_and_numbers(scratch, 12, &numbers);
+            write_lock_set(scratch, &convert.parts);
         }
-        Operation::Force(force) => put_force(scratch, force),
+        Operation::Force(force) => write_force(scratch, force),
         Operation::Kill(kill) => {
             let cause = &kill.cause;
-            fixed(scratch, 16, &[u64_of(cause.by.len())]);
+            write_kind_and_numbers(scratch, 16, &[len_to_u64(cause.by.len())]);
             scratch.extend_from_slice(&kill.session.get().to_le_bytes());
             scratch.extend_from_slice(cause.by.as_bytes());
             scratch.extend_from_slice(cause.reason.as_bytes());
         }
-        Operation::Write(write) => put_write(scratch, write),
+        Operation::Write(write) => write_metadata_change(scratch, write),
         Operation::Pass { key, fence } => {
-            fixed(scratch, 24, &[fence.map_or(0, Fence::get)]);
+            write_kind_and_numbers(scratch, 24, &[fence.map_or(0, Fence::get)]);
             scratch.extend_from_slice(key.as_bytes());
         }
         // An earlier attempt of the same request may have lost the cause, below the third level.
         Operation::ReportFailure { key, fence, .. } => {
             let (key, fence) = (key.clone(), *fence);
-            put_as_logged(scratch, &Operation::FailAttempt { key, fence });
+            write_as_logged(scratch, &Operation::FailAttempt { key, fence });
         }
-        operation => put_as_logged(scratch, operation),
+        operation => write_as_logged(scratch, operation),
     }
-    hash64_after(hash64(&command.principal), scratch)
+    hash64_seeded(hash64(&command.principal), scratch)
 }
 
-fn put_as_logged(scratch: &mut Vec<u8>, operation: &Operation) {
+fn write_as_logged(scratch: &mut Vec<u8>, operation: &Operation) {
     let number = log_codec::encode_body(operation, scratch);
-    fixed(scratch, 0, &[number.into()]);
+    write_kind_and_numbers(scratch, 0, &[number.into()]);
 }
 
 /// The value does not count, since servers of earlier versions drop it.
-fn put_claim(scratch: &mut Vec<u8>, acquire: &Acquire) {
-    let life = acquire.life.number();
+fn write_claim(scratch: &mut Vec<u8>, acquire: &Acquire) {
+    let life = acquire.life.to_number();
     if !acquire.tolerates.is_empty() {
         let tags = acquire.tolerates.as_bytes();
-        fixed(scratch, 21, &[u64_of(tags.len())]);
+        write_kind_and_numbers(scratch, 21, &[len_to_u64(tags.len())]);
         scratch.extend_from_slice(tags);
     }
     if acquire.delay_ms > 0 {
-        fixed(scratch, 17, &[acquire.delay_ms]);
+        write_kind_and_numbers(scratch, 17, &[acquire.delay_ms]);
     }
     if acquire.priority > 0 {
-        fixed(scratch, 19, &[acquire.priority.into()]);
+        write_kind_and_numbers(scratch, 19, &[acquire.priority.into()]);
     }
     if acquire.any.is_some() {
         // The available locks may have changed since, and the first one to try is random.
-        let modes = acquire.parts.iter().map(|part| 1 << part.mode.numbers().0);
+        let modes = acquire
+            .parts
+            .iter()
+            .map(|part| 1 << part.mode.to_numbers().0);
         let modes = modes.fold(0, |all: u64, mode: u64| all | mode);
-        return fixed(scratch, 22, &[life, modes]);
+        return write_kind_and_numbers(scratch, 22, &[life, modes]);
     }
     let kind = if acquire.reentrant { 10 } else { 1 };
-    fixed(scratch, kind, &[life, u64_of(acquire.parts.count())]);
-    put_parts(scratch, &acquire.parts);
+    write_kind_and_numbers(scratch, kind, &[life, len_to_u64(acquire.parts.count())]);
+    write_lock_set(scratch, &acquire.parts);
 }
 
-fn put_force(scratch: &mut Vec<u8>, force: &Force) {
+fn write_force(scratch: &mut Vec<u8>, force: &Force) {
     let (key, cause) = (force.key.as_bytes(), &force.cause);
-    let (key_len, by_len) = (u64_of(key.len()), u64_of(cause.by.len()));
+    let (key_len, by_len) = (len_to_u64(key.len()), len_to_u64(cause.by.len()));
     if let Some(after_ms) = force.after_ms {
-        fixed(scratch, 18, &[after_ms]);
+        write_kind_and_numbers(scratch, 18, &[after_ms]);
     }
-    fixed(scratch, 15, &[force.fence.get(), key_len, by_len]);
+    write_kind_and_numbers(scratch, 15, &[force.fence.get(), key_len, by_len]);
     let all = [key, cause.by.as_bytes(), cause.reason.as_bytes()];
     all.iter()
         .for_each(|bytes| scratch.extend_from_slice(bytes));
 }
 
-fn put_write(scratch: &mut Vec<u8>, write: &Write) {
+fn write_metadata_change(scratch: &mut Vec<u8>, write: &Write) {
     let numbers = [
         write.fence.map_or(0, Fence::get),
         write.expect.map_or(u64::MAX, Version::get),
     ];
-    fixed(scratch, 23, &numbers);
+    write_kind_and_numbers(scratch, 23, &numbers);
     let texts = [
         Some(write.key.as_bytes()),
         write.value.as_deref(),
@@ -185,25 +188,24 @@ fn put_write(scratch: &mut Vec<u8>, write: &Write) {
         write.taints.as_ref().map(Tags::as_bytes),
     ];
     for text in texts {
-        let len = text.map_or(u64::MAX, |text| u64_of(text.len()));
-        fixed(scratch, 0, &[len]);
+        let len = text.map_or(u64::MAX, |text| len_to_u64(text.len()));
+        write_kind_and_numbers(scratch, 0, &[len]);
         scratch.extend_from_slice(text.unwrap_or_default());
     }
 }
 
-/// Adds a kind and its numbers.
-fn fixed(scratch: &mut Vec<u8>, kind: u8, numbers: &[u64]) {
+fn write_kind_and_numbers(scratch: &mut Vec<u8>, kind: u8, numbers: &[u64]) {
     scratch.push(kind);
     let bytes = numbers.iter().map(|number| number.to_le_bytes());
     bytes.for_each(|bytes| scratch.extend_from_slice(&bytes));
 }
 
-fn put_parts(scratch: &mut Vec<u8>, parts: &LockSet) {
+fn write_lock_set(scratch: &mut Vec<u8>, parts: &LockSet) {
     for part in parts.iter() {
-        let (mode, n, capacity) = part.mode.numbers();
+        let (mode, n, capacity) = part.mode.to_numbers();
         let key = part.key.as_bytes();
-        let numbers = [n.into(), capacity.into(), u64_of(key.len())];
-        fixed(scratch, mode, &numbers);
+        let numbers = [n.into(), capacity.into(), len_to_u64(key.len())];
+        write_kind_and_numbers(scratch, mode, &numbers);
         scratch.extend_from_slice(key);
     }
 }
@@ -216,7 +218,7 @@ impl Answer {
 }
 
 impl RequestOutcome {
-    fn of(answer: &Answer) -> Self {
+    fn from_answer(answer: &Answer) -> Self {
         if let Answer::Released {
             fence,
             already,
@@ -244,14 +246,14 @@ impl RequestOutcome {
     }
 
     /// Whether a grant or ticket keeps this outcome in memory.
-    const fn is_bound(&self) -> bool {
+    const fn is_pinned(&self) -> bool {
         matches!(self, Self::Granted { .. } | Self::Waits(_))
     }
 }
 
 impl Machine {
     /// Applies a command, unless it was applied before.
-    pub(in crate::machine) fn execute(
+    pub(in crate::machine) fn execute_once(
         &mut self,
         origin: LogPosition,
         command: &Command,
@@ -260,7 +262,7 @@ impl Machine {
         // The configuration does not depend on locks or sessions, and witnesses must reach the same
         // result.
         if let Operation::Configure(configure) = &command.operation {
-            return self.configure(origin, command, configure);
+            return self.apply_config_change(origin, command, configure);
         }
         if !self.has_zone(command.zone) {
             return Answer::Refused(Refusal::Quota {
@@ -269,18 +271,19 @@ impl Machine {
         }
         // Servers send confirmations themselves, and a repeated one finds the result of the first.
         if matches!(command.operation, Operation::Confirm { .. }) {
-            let (answer, _) = self.operate(origin, command, RequestSource::Anonymous, events);
+            let (answer, _) =
+                self.execute_operation(origin, command, RequestSource::Anonymous, events);
             return answer;
         }
-        if let Err(refusal) = self.make_way(command, events) {
+        if let Err(refusal) = self.expire_before_command(command, events) {
             return Answer::Refused(refusal);
         }
         match command.client {
             RetryIdentity::None if self.is_outdated(command) => Answer::Refused(Refusal::Outdated),
             RetryIdentity::None => {
                 let (answer, outcome) =
-                    self.operate(origin, command, RequestSource::Anonymous, events);
-                self.note_caller(outcome.as_ref(), (command, false), events);
+                    self.execute_operation(origin, command, RequestSource::Anonymous, events);
+                self.record_caller(outcome.as_ref(), (command, false), events);
                 answer
             }
             RetryIdentity::Key(id) => self.execute_keyed(origin, command, id, events),
@@ -313,7 +316,7 @@ impl Machine {
     ) -> Answer {
         let hash = content_hash(command, &mut self.scratch);
         let zone = command.zone;
-        if let Some(at) = self.requests.named(zone, &id) {
+        if let Some(at) = self.requests.find(zone, &id) {
             let request = self.requests.at(at);
             if request.forget_at <= self.stamp {
                 self.requests.forget(at);
@@ -322,34 +325,35 @@ impl Machine {
             } else if self.is_late_copy(&request.outcome, command) {
                 return Answer::Refused(Refusal::Outdated);
             } else {
-                self.hear_of_grant(RequestSource::Key(at), command);
+                self.on_granted_claim_retried(RequestSource::Key(at), command);
                 let outcome = self.requests.at(at).outcome.clone();
-                self.note_caller(Some(&outcome), (command, true), events);
-                return self.replay(&self.requests.at(at).outcome, command);
+                self.record_caller(Some(&outcome), (command, true), events);
+                return self.replay_answer(&self.requests.at(at).outcome, command);
             }
         }
         if self.is_outdated(command) {
             return Answer::Refused(Refusal::Outdated);
         }
-        if self.requests.answers_in(zone) >= self.limits.answers {
+        if self.requests.answer_count_in(zone) >= self.limits.answers {
             return Answer::Refused(Refusal::Quota {
                 what: Limited::Answers,
             });
         }
         let at = self.requests.insert(zone, id, hash);
-        let (answer, outcome) = self.operate(origin, command, RequestSource::Key(at), events);
+        let (answer, outcome) =
+            self.execute_operation(origin, command, RequestSource::Key(at), events);
         if answer.is_undecided() {
-            self.forget_later(at);
+            self.start_request_expiry(at);
             self.requests.forget(at);
             return answer;
         }
-        let outcome = outcome.unwrap_or_else(|| RequestOutcome::of(&answer));
-        let bound = outcome.is_bound();
+        let outcome = outcome.unwrap_or_else(|| RequestOutcome::from_answer(&answer));
+        let bound = outcome.is_pinned();
         *self.requests.outcome_mut(at) = outcome.clone();
         if !bound {
-            self.forget_later(at);
+            self.start_request_expiry(at);
         }
-        self.note_caller(Some(&outcome), (command, false), events);
+        self.record_caller(Some(&outcome), (command, false), events);
         answer
     }
 
@@ -360,10 +364,10 @@ impl Machine {
         (id, seq, done_through): (SessionId, RequestSeq, RequestSeq),
         events: &mut Vec<Event>,
     ) -> Answer {
-        let Some(at) = self.session_of(command.zone, id) else {
-            return Answer::Refused(self.why_gone(command.zone, id));
+        let Some(at) = self.find_live_session(command.zone, id) else {
+            return Answer::Refused(self.missing_session_refusal(command.zone, id));
         };
-        self.sessions.confirm(at, done_through);
+        self.sessions.forget_confirmed_answers(at, done_through);
         let session = self.sessions.at(at);
         if seq <= session.done_through {
             return Answer::Refused(Refusal::Forgotten);
@@ -383,25 +387,25 @@ impl Machine {
                 return Answer::Refused(Refusal::Outdated);
             }
             let (from, outcome) = (RequestSource::Session(at, seq), known.outcome.clone());
-            self.note_caller(Some(&outcome), (command, true), events);
-            self.hear_of_grant(from, command);
+            self.record_caller(Some(&outcome), (command, true), events);
+            self.on_granted_claim_retried(from, command);
             // The claim may have ended since.
-            let outcome = self.outcome_of(from).cloned().unwrap_or(outcome);
-            return self.replay(&outcome, command);
+            let outcome = self.outcome_mut(from).cloned().unwrap_or(outcome);
+            return self.replay_answer(&outcome, command);
         }
         if self.is_outdated(command) {
             return Answer::Refused(Refusal::Outdated);
         }
         let (answer, outcome) =
-            self.operate(origin, command, RequestSource::Session(at, seq), events);
+            self.execute_operation(origin, command, RequestSource::Session(at, seq), events);
         // The session may have closed itself.
-        if self.session_of(command.zone, id) == Some(at) && !answer.is_undecided() {
-            let outcome = outcome.unwrap_or_else(|| RequestOutcome::of(&answer));
+        if self.find_live_session(command.zone, id) == Some(at) && !answer.is_undecided() {
+            let outcome = outcome.unwrap_or_else(|| RequestOutcome::from_answer(&answer));
             let answers = self.sessions.answers_mut(at);
             let place = answers.partition_point(|answer| answer.seq < seq);
             let numbered = outcome.clone();
             answers.insert(place, NumberedOutcome { seq, hash, outcome });
-            self.note_caller(Some(&numbered), (command, false), events);
+            self.record_caller(Some(&numbered), (command, false), events);
         }
         answer
     }
@@ -409,30 +413,30 @@ impl Machine {
     /// Whether the retry of a claim comes too late. It would keep the grant or the queue position,
     /// although its server may have forgotten it, and would never report that its client is gone.
     fn is_late_copy(&self, outcome: &RequestOutcome, command: &Command) -> bool {
-        outcome.is_bound() && self.is_outdated(command)
+        outcome.is_pinned() && self.is_outdated(command)
     }
 
     /// Notes that the server of a request has a client of the waiting claim.
-    fn note_caller(
+    fn record_caller(
         &mut self,
         outcome: Option<&RequestOutcome>,
         (command, is_retry): (&Command, bool),
         events: &mut Vec<Event>,
     ) {
         if let Some(RequestOutcome::Waits(ticket)) = outcome {
-            self.hear_caller(*ticket, (command.command_id, is_retry), events);
+            self.on_waiter_request(*ticket, (command.command_id, is_retry), events);
         }
     }
 
     /// The answer to a retry, which is the present state of the request.
-    fn replay(&self, outcome: &RequestOutcome, command: &Command) -> Answer {
+    fn replay_answer(&self, outcome: &RequestOutcome, command: &Command) -> Answer {
         match outcome {
             RequestOutcome::Open => panic!("a request is decided before the next one"),
             RequestOutcome::Granted { fence } => {
-                let Some(at) = self.living_grant_under(command.zone, *fence) else {
+                let Some(at) = self.live_grant_by_fence(command.zone, *fence) else {
                     return Answer::Refused(Refusal::Over);
                 };
-                Answer::Granted(self.describe(at, self.parts_held(at), true))
+                Answer::Granted(self.describe_grant(at, self.held_lock_set(at), true))
             }
             RequestOutcome::Waits(at) => {
                 let ticket = self.tickets.at(*at);
@@ -441,13 +445,13 @@ impl Machine {
                     return Answer::Refused(if self.level < Level::IN_TIME {
                         Refusal::Cancelled
                     } else {
-                        self.why_over(ticket)
+                        self.wait_end_refusal(ticket)
                     });
                 }
                 if ticket.offered {
                     return Answer::Offered { ticket: ticket.id };
                 }
-                self.queued(ticket)
+                self.queued_answer(ticket)
             }
             RequestOutcome::Released {
                 fence,
@@ -463,19 +467,23 @@ impl Machine {
     }
 
     /// Sets the answer for retries of a claim's request, because its ticket ended.
-    pub(in crate::machine) fn conclude(&mut self, requester: &Requester, outcome: RequestOutcome) {
+    pub(in crate::machine) fn set_final_outcome(
+        &mut self,
+        requester: &Requester,
+        outcome: RequestOutcome,
+    ) {
         let from = match requester {
             Requester::Anonymous => RequestSource::Anonymous,
             Requester::Key(request) => RequestSource::Key(*request),
             Requester::Session { session, seq, .. } => RequestSource::Session(*session, *seq),
         };
-        if let Some(known) = self.outcome_of(from) {
+        if let Some(known) = self.outcome_mut(from) {
             *known = outcome;
         }
     }
 
     /// The remembered outcome from which retries of a request are answered.
-    pub(in crate::machine) fn outcome_of(
+    pub(in crate::machine) fn outcome_mut(
         &mut self,
         from: RequestSource,
     ) -> Option<&mut RequestOutcome> {
@@ -493,10 +501,10 @@ impl Machine {
 
     /// Starts the time after which a remembered answer is forgotten, because no grant or ticket
     /// needs it any more.
-    pub(in crate::machine) fn forget_later(&mut self, at: Ref<KeyedRequest>) {
+    pub(in crate::machine) fn start_request_expiry(&mut self, at: Ref<KeyedRequest>) {
         let forget_at = self.stamp.plus(Duration::from_millis(DEDUPE_MS)).as_nanos();
         let forget_at =
             ClusterTime::from_nanos(forget_at.div_ceil(FORGET_STEP).saturating_mul(FORGET_STEP));
-        self.requests.keep_until(at, forget_at);
+        self.requests.set_expiry(at, forget_at);
     }
 }

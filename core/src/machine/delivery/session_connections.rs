@@ -10,10 +10,10 @@
 //! an earlier connection's end, decided in between, would end a session that is alive.
 
 use crate::base::ids::{NodeId, SessionId, ZoneId};
-use crate::base::limits::HELD_UP_BY_MAX;
+use crate::base::limits::SESSION_SERVERS_MAX;
 use crate::base::time::ClusterTime;
 use crate::machine::Machine;
-use crate::machine::lock::grant::millis;
+use crate::machine::lock::grant::millis_rounded_down;
 use crate::protocol::answer::{Answer, Refusal};
 use crate::protocol::command::CommandId;
 use alloc::vec::Vec;
@@ -46,12 +46,12 @@ impl SessionConnections {
 
     /// Takes a server's message about how long it supports the session, which may be shorter than
     /// before. Returns the session's end.
-    pub(in crate::machine) fn hear(
+    pub(in crate::machine) fn record_support(
         &mut self,
         report: CommandId,
         until: ClusterTime,
     ) -> ClusterTime {
-        let index = self.index(report.node);
+        let index = self.find_server(report.node);
         match self.servers.get_mut(index) {
             Some(known) if known.report.node == report.node => {
                 if known.report < report {
@@ -60,26 +60,26 @@ impl SessionConnections {
             }
             _ => {
                 self.servers.insert(index, ServerSupport { report, until });
-                if self.servers.len() > HELD_UP_BY_MAX {
-                    self.drop_weakest();
+                if self.servers.len() > SESSION_SERVERS_MAX {
+                    self.drop_shortest_support();
                 }
             }
         }
-        self.end()
+        self.deadline()
     }
 
     /// When the support of the last server ends.
-    pub(in crate::machine) fn end(&self) -> ClusterTime {
+    pub(in crate::machine) fn deadline(&self) -> ClusterTime {
         let all = self.servers.iter().map(|support| support.until);
         all.max().unwrap_or_default()
     }
 
-    fn index(&self, node: NodeId) -> usize {
+    fn find_server(&self, node: NodeId) -> usize {
         self.servers
             .partition_point(|support| support.report.node < node)
     }
 
-    fn drop_weakest(&mut self) {
+    fn drop_shortest_support(&mut self) {
         let all = self.servers.iter().enumerate();
         let weakest = all.min_by_key(|(_, support)| support.until);
         if let Some(at) = weakest.map(|(at, _)| at) {
@@ -88,8 +88,8 @@ impl SessionConnections {
     }
 
     /// Until when `node` supports the session. Zero for a server that never did.
-    fn until_of(&self, node: NodeId) -> ClusterTime {
-        let support = self.servers.get(self.index(node));
+    fn supported_until(&self, node: NodeId) -> ClusterTime {
+        let support = self.servers.get(self.find_server(node));
         let support = support.filter(|support| support.report.node == node);
         support.map_or(ClusterTime::ZERO, |support| support.until)
     }
@@ -97,39 +97,43 @@ impl SessionConnections {
 
 impl Machine {
     /// Whether a session depends on its client's connections.
-    pub(crate) fn lives_connected(&self, zone: ZoneId, session: SessionId) -> bool {
-        self.grace_of(zone, session).is_some()
+    pub(crate) fn is_connection_bound(&self, zone: ZoneId, session: SessionId) -> bool {
+        self.session_grace_ms(zone, session).is_some()
     }
 
     /// How long a session outlives its client's last connection, in milliseconds. `None` if it does
     /// not depend on connections.
-    pub(crate) fn grace_of(&self, zone: ZoneId, session: SessionId) -> Option<u32> {
-        let session = self.sessions.at(self.session_of(zone, session)?);
+    pub(crate) fn session_grace_ms(&self, zone: ZoneId, session: SessionId) -> Option<u32> {
+        let session = self.sessions.at(self.find_live_session(zone, session)?);
         Some(session.connections.as_ref()?.grace_ms)
     }
 
     /// Handles the report of a server that has no connection of a session's client any more. The
     /// server then supports the session only for the grace.
-    pub(in crate::machine) fn detach(
+    pub(in crate::machine) fn detach_session(
         &mut self,
         zone: ZoneId,
         id: SessionId,
         report: CommandId,
     ) -> Result<Answer, Refusal> {
-        let at = self.session_of(zone, id).ok_or(Refusal::SessionGone)?;
+        let at = self
+            .find_live_session(zone, id)
+            .ok_or(Refusal::SessionGone)?;
         let now = self.stamp;
-        self.sessions.change(at, |session| {
+        self.sessions.update(at, |session| {
             if let Some(connections) = &mut session.connections {
                 let grace = Duration::from_millis(connections.grace_ms.into());
                 // This also counts for an unknown server, since its keep-alive may still be on its way.
-                let until = connections.until_of(report.node).min(now.plus(grace));
-                session.deadline = connections.hear(report, until);
+                let until = connections
+                    .supported_until(report.node)
+                    .min(now.plus(grace));
+                session.deadline = connections.record_support(report, until);
             }
         });
-        let end = self.grace.effective(self.sessions.at(at).deadline);
+        let end = self.grace.effective_deadline(self.sessions.at(at).deadline);
         Ok(Answer::KeptAlive {
             session: id,
-            ttl_ms: millis(end.since(now)),
+            ttl_ms: millis_rounded_down(end.since(now)),
             taken: Vec::new(),
         })
     }

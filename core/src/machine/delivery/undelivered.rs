@@ -12,12 +12,12 @@
 use super::dedup::RequestSource;
 use crate::base::ids::ZoneId;
 use crate::base::level::Level;
-use crate::base::limits::{ANSWERED_MAX, POSITION_KEPT};
+use crate::base::limits::{ANSWERED_MAX, POSITION_RETENTION};
 use crate::base::time::ClusterTime;
 use crate::collections::ring::RingLinks;
 use crate::collections::table::Ref;
 use crate::machine::Machine;
-use crate::machine::lock::grant::millis;
+use crate::machine::lock::grant::millis_rounded_down;
 use crate::machine::store::records::{
     Expiry, Grant, GrantDelivery, GrantState, RequestOutcome, Requester, Session, Ticket,
 };
@@ -34,7 +34,7 @@ impl Ticket {
     }
 
     /// The requests that are answered when the claim is granted, as its grant remembers them.
-    pub(in crate::machine) fn told(&self) -> Vec<CommandId> {
+    pub(in crate::machine) fn requests_to_answer(&self) -> Vec<CommandId> {
         let counts = self.is_static() && !matches!(self.requester, Requester::Anonymous);
         let callers = self.callers.iter().filter(|_| counts);
         let servers = callers.flat_map(|callers| &callers.servers);
@@ -44,7 +44,7 @@ impl Ticket {
 
 impl Machine {
     /// The request that is answered at once with a grant, as the grant remembers it.
-    pub(in crate::machine) fn told(
+    pub(in crate::machine) fn requests_answered_at_once(
         &self,
         life: Lifetime,
         from: RequestSource,
@@ -60,7 +60,7 @@ impl Machine {
 
     /// A server reports that no client got the answer to a request. If none got any answer with
     /// this grant, the grant gets an end.
-    pub(in crate::machine) fn unheard(
+    pub(in crate::machine) fn on_grant_undelivered(
         &mut self,
         zone: ZoneId,
         unheard: UndeliveredGrant,
@@ -68,18 +68,21 @@ impl Machine {
     ) -> Result<Answer, Refusal> {
         let (fence, seq) = (unheard.fence, unheard.request);
         let request = CommandId { seq, ..by };
-        let found = self.living_grant_under(zone, fence);
-        let unknown = found.filter(|at| self.was_last(*at, request));
+        let found = self.live_grant_by_fence(zone, fence);
+        let unknown = found.filter(|at| self.remove_answered_request(*at, request));
         let at = unknown.ok_or(Refusal::NotHeld)?;
-        if let Some(session) = unheard.session.and_then(|id| self.session_of(zone, id)) {
-            self.end_with(at, session);
+        if let Some(session) = unheard
+            .session
+            .and_then(|id| self.find_live_session(zone, id))
+        {
+            self.bind_grant_to_session(at, session);
         } else {
-            self.end_static_at(at, self.stamp.plus(POSITION_KEPT), Vec::new());
+            self.set_static_deadline(at, self.stamp.plus(POSITION_RETENTION), Vec::new());
         }
-        let end = self.end_of(self.grants.at(at));
+        let end = self.grant_end_time(self.grants.at(at));
         Ok(Answer::Renewed {
             fence,
-            ttl_ms: millis(end.unwrap_or(ClusterTime::MAX).since(self.stamp)),
+            ttl_ms: millis_rounded_down(end.unwrap_or(ClusterTime::MAX).since(self.stamp)),
             revoked_ms: None,
             renewal: None,
             remaining_ms: None,
@@ -103,13 +106,13 @@ impl Machine {
             });
         for (at, expiry) in answered.collect::<Vec<_>>() {
             self.grants
-                .change(at, |grant| grant.state = GrantState::Held(expiry));
+                .update(at, |grant| grant.state = GrantState::Held(expiry));
         }
     }
 
     /// Forgets a request that was answered with a static grant. Returns whether it was the last.
-    fn was_last(&mut self, at: Ref<Grant>, request: CommandId) -> bool {
-        self.grants.change(at, |grant| {
+    fn remove_answered_request(&mut self, at: Ref<Grant>, request: CommandId) -> bool {
+        self.grants.update(at, |grant| {
             let GrantState::Told(told) = &mut grant.state else {
                 return false;
             };
@@ -123,21 +126,25 @@ impl Machine {
 
     /// A client repeats a claim that was granted. It may know of the grant from now on, so a static
     /// grant has no end.
-    pub(in crate::machine) fn hear_of_grant(&mut self, from: RequestSource, command: &Command) {
+    pub(in crate::machine) fn on_granted_claim_retried(
+        &mut self,
+        from: RequestSource,
+        command: &Command,
+    ) {
         let asks_for_static = matches!(&command.operation, Operation::Acquire(claim) if claim.life == Lifetime::Static);
         let Some(RequestOutcome::Granted { fence }) =
-            self.outcome_of(from).filter(|_| asks_for_static)
+            self.outcome_mut(from).filter(|_| asks_for_static)
         else {
             return;
         };
         let fence = *fence;
-        let Some(at) = self.living_grant_under(command.zone, fence) else {
+        let Some(at) = self.live_grant_by_fence(command.zone, fence) else {
             return;
         };
         let mut requests = match &self.grants.at(at).state {
             GrantState::Told(told) => told.requests.clone(),
             GrantState::Held(Expiry::Session { .. }) => {
-                self.grants.disown(at, &mut self.sessions);
+                self.grants.leave_session(at, &mut self.sessions);
                 Vec::new()
             }
             GrantState::Held(Expiry::Lease(_) | Expiry::Static { .. })
@@ -146,26 +153,31 @@ impl Machine {
         };
         let index = requests.partition_point(|known| *known < command.command_id);
         requests.insert(index, command.command_id);
-        self.end_static_at(at, ClusterTime::MAX, requests);
+        self.set_static_deadline(at, ClusterTime::MAX, requests);
     }
 
     /// Sets the end of a static grant, and the requests that were answered with it. If there are
     /// very many, its client surely knows of it.
-    fn end_static_at(&mut self, at: Ref<Grant>, until: ClusterTime, requests: Vec<CommandId>) {
+    fn set_static_deadline(
+        &mut self,
+        at: Ref<Grant>,
+        until: ClusterTime,
+        requests: Vec<CommandId>,
+    ) {
         let expiry = Expiry::Static { until };
         let state = if requests.len() > ANSWERED_MAX {
             GrantState::Held(expiry)
         } else {
             GrantState::Told(Box::new(GrantDelivery { expiry, requests }))
         };
-        self.grants.change(at, |grant| grant.state = state);
+        self.grants.update(at, |grant| grant.state = state);
     }
 
     /// Makes a static grant end with its session.
-    fn end_with(&mut self, at: Ref<Grant>, session: Ref<Session>) {
-        let beside = RingLinks::alone(at);
+    fn bind_grant_to_session(&mut self, at: Ref<Grant>, session: Ref<Session>) {
+        let beside = RingLinks::unlinked(at);
         let state = GrantState::Held(Expiry::Session { session, beside });
-        self.grants.change(at, |grant| grant.state = state);
+        self.grants.update(at, |grant| grant.state = state);
         self.grants.join_session(at, &mut self.sessions);
     }
 }

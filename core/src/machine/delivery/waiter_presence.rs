@@ -13,7 +13,9 @@
 
 use crate::base::ids::{NodeId, TicketId, ZoneId};
 use crate::base::level::Level;
-use crate::base::limits::{ANSWER_MS, DEADLOCK_VISITS_MAX, MEMBERS_MAX, OFFER_MS, POSITION_KEPT};
+use crate::base::limits::{
+    ANSWER_MS, DEADLOCK_VISITS_MAX, MEMBERS_MAX, OFFER_MS, POSITION_RETENTION,
+};
 use crate::base::time::ClusterTime;
 use crate::collections::table::Ref;
 use crate::machine::Machine;
@@ -56,7 +58,7 @@ pub(in crate::machine) enum PresenceState {
     Here,
     /// The claim's server did not answer in time. Others go first until it does.
     Silent,
-    /// No server has a client of the claim. Others go first, and it ends after [`POSITION_KEPT`].
+    /// No server has a client of the claim. Others go first, and it ends after [`POSITION_RETENTION`].
     Left,
 }
 
@@ -75,19 +77,19 @@ impl PresenceState {
 
 impl WaiterPresence {
     /// Whether a client may still wait, as far as the log knows.
-    const fn may_be_there(&self) -> bool {
+    const fn is_possibly_present(&self) -> bool {
         self.returns || !self.servers.is_empty()
     }
 
-    fn index(&self, node: NodeId) -> Result<usize, usize> {
+    fn find_server(&self, node: NodeId) -> Result<usize, usize> {
         self.servers
             .binary_search_by_key(&node, |command_id| command_id.node)
     }
 
     /// Notes a request for the claim that a server took. An older one that arrives late changes
     /// nothing.
-    fn hear(&mut self, command_id: CommandId) {
-        match self.index(command_id.node) {
+    fn record_request(&mut self, command_id: CommandId) {
+        match self.find_server(command_id.node) {
             Ok(at) => {
                 if let Some(known) = self.servers.get_mut(at) {
                     *known = command_id.max(*known);
@@ -103,24 +105,27 @@ impl Ticket {
     /// When an offer ends that is made now. It ends soon if a server has a client, and later if a
     /// client has to come back. A conversion gets no other offer, so this one lasts longer while it
     /// may have a client.
-    pub(in crate::machine) fn offer_ends(&self, now: ClusterTime) -> ClusterTime {
+    pub(in crate::machine) fn offer_deadline(&self, now: ClusterTime) -> ClusterTime {
         let callers = self.callers.as_ref();
-        if self.converts().is_some() && callers.is_some_and(|callers| callers.may_be_there()) {
-            return self.deadline.min(now.plus(POSITION_KEPT));
+        if self.converted_grant().is_some()
+            && callers.is_some_and(|callers| callers.is_possibly_present())
+        {
+            return self.deadline.min(now.plus(POSITION_RETENTION));
         }
-        let is_asked = self.converts().is_none() && callers.is_some_and(|callers| !callers.returns);
+        let is_asked =
+            self.converted_grant().is_none() && callers.is_some_and(|callers| !callers.returns);
         let ms = if is_asked { ANSWER_MS } else { OFFER_MS };
         now.plus(Duration::from_millis(ms))
     }
 
-    fn come_last(&mut self, now: ClusterTime) {
+    fn move_to_back(&mut self, now: ClusterTime) {
         self.since = now;
         if let TicketAction::Take(options) = &mut self.action {
             options.priority = 0;
         }
     }
 
-    pub(in crate::machine) fn be_offered(&mut self, until: ClusterTime) {
+    pub(in crate::machine) fn mark_offered(&mut self, until: ClusterTime) {
         (self.offered, self.deadline) = (true, until);
         if let Some(callers) = &mut self.callers {
             callers.state = PresenceState::Here;
@@ -131,7 +136,7 @@ impl Ticket {
     fn needs_caller(&self) -> bool {
         let stays = match self.requester {
             Requester::Anonymous => false,
-            Requester::Key(_) => self.converts().is_some(),
+            Requester::Key(_) => self.converted_grant().is_some(),
             Requester::Session { .. } => !self.is_passed_over(),
         };
         let state = self.callers.as_ref().map(|callers| callers.state);
@@ -141,7 +146,7 @@ impl Ticket {
     /// Whether this server has a client of the claim, as far as the log knows.
     pub(in crate::machine) fn has_caller_at(&self, node: NodeId) -> bool {
         let callers = self.callers.as_ref();
-        callers.is_none_or(|callers| callers.index(node).is_ok())
+        callers.is_none_or(|callers| callers.find_server(node).is_ok())
     }
 
     /// Whether others go before this claim until a client of it is there again.
@@ -154,7 +159,7 @@ impl Ticket {
 impl Machine {
     /// Notes that a server has a client of this claim, because it took a request for it. The claim
     /// returns to its position.
-    pub(in crate::machine) fn hear_caller(
+    pub(in crate::machine) fn on_waiter_request(
         &mut self,
         at: Ref<Ticket>,
         (command_id, is_retry): (CommandId, bool),
@@ -162,11 +167,11 @@ impl Machine {
     ) {
         let ticket = self.tickets.at(at);
         let counts = ticket.session().is_none() || ticket.is_static();
-        if self.level < Level::IN_TIME || !self.still_waits(at, events) || !counts {
+        if self.level < Level::IN_TIME || !self.refresh_wait(at, events) || !counts {
             return;
         }
         let until = self.tickets.at(at).deadline;
-        let callers = self.tickets.callers_mut(at).get_or_insert_with(|| {
+        let callers = self.tickets.presence_mut(at).get_or_insert_with(|| {
             Box::new(WaiterPresence {
                 servers: Vec::new(),
                 until,
@@ -177,38 +182,38 @@ impl Machine {
                 others: Vec::new(),
             })
         });
-        callers.hear(command_id);
+        callers.record_request(command_id);
         if callers.state != PresenceState::Here {
-            self.come_back(at, command_id.node, events);
+            self.on_waiter_returned(at, command_id.node, events);
         }
     }
 
     /// Notes that a server confirms its client of a claim. Returns the claim if it still waits.
-    pub(in crate::machine) fn hear_again(
+    pub(in crate::machine) fn on_waiter_confirmed(
         &mut self,
         (zone, id): (ZoneId, TicketId),
         command_id: CommandId,
         events: &mut Vec<Event>,
     ) -> Option<Ref<Ticket>> {
-        let at = self.tickets.named(zone, &id)?;
-        if !self.still_waits(at, events) {
+        let at = self.tickets.find(zone, &id)?;
+        if !self.refresh_wait(at, events) {
             return None;
         }
         // A message of a server that has since reported that it has no client arrives late and
         // changes nothing.
         let callers = self.tickets.at(at).callers.as_ref();
         let is_away = callers.is_some_and(|callers| callers.state != PresenceState::Here);
-        if is_away && callers.is_some_and(|callers| callers.index(command_id.node).is_ok()) {
-            self.come_back(at, command_id.node, events);
+        if is_away && callers.is_some_and(|callers| callers.find_server(command_id.node).is_ok()) {
+            self.on_waiter_returned(at, command_id.node, events);
         }
-        let found = self.tickets.named(zone, &id); // it may have ended
+        let found = self.tickets.find(zone, &id); // it may have ended
         found.filter(|at| self.is_ticket_alive(self.tickets.at(*at)))
     }
 
     /// Whether a claim still waits. If its offer has just ended, or its server has left the cluster,
     /// it is first passed over. A worker's wait is first ended or extended, so that no wait is extended
     /// after an answer has told of its end.
-    pub(in crate::machine) fn still_waits(
+    pub(in crate::machine) fn refresh_wait(
         &mut self,
         at: Ref<Ticket>,
         events: &mut Vec<Event>,
@@ -218,51 +223,51 @@ impl Machine {
         if self.is_ticket_alive(ticket) {
             return true;
         }
-        if !self.outlives_deadline(ticket) && !self.may_extend_wait(ticket) {
+        if !self.outlives_deadline(ticket) && !self.can_extend_wait(ticket) {
             return false;
         }
         let (zone, id) = (ticket.zone, ticket.id);
-        self.fail(at, events);
-        self.budget.allow_one();
-        self.wake(false, events);
-        self.tickets.named(zone, &id) == Some(at)
+        self.expire_ticket(at, events);
+        self.budget.allow_one_key();
+        self.serve_marked_locks(false, events);
+        self.tickets.find(zone, &id) == Some(at)
     }
 
     /// Returns a claim that was passed over to its position, because this server has a client of it.
-    fn come_back(&mut self, at: Ref<Ticket>, by: NodeId, events: &mut Vec<Event>) {
+    fn on_waiter_returned(&mut self, at: Ref<Ticket>, by: NodeId, events: &mut Vec<Event>) {
         if let Some(seen) = self.command_ids.get_mut(&by) {
             seen.silent = false; // set if an offer expired earlier in this entry
         }
-        self.stand_again(at, events);
-        self.budget.allow_one();
-        self.wake(false, events);
+        self.restore_queue_position(at, events);
+        self.budget.allow_one_key();
+        self.serve_marked_locks(false, events);
     }
 
     /// Returns a claim that was offered its locks or passed over to its position. If that would
     /// make a session wait for itself, the claim goes behind all others, and is refused if that does
-    /// not help. The caller must then call [`Self::wake`].
-    fn stand_again(&mut self, at: Ref<Ticket>, events: &mut Vec<Event>) {
-        self.wait_for_others(at);
+    /// not help. The caller must then call [`Self::serve_marked_locks`].
+    fn restore_queue_position(&mut self, at: Ref<Ticket>, events: &mut Vec<Event>) {
+        self.rejoin_other_queues(at);
         if self.tickets.at(at).offered {
-            self.move_to(at, PresenceState::Silent); // at the front, the search would find the claim itself
+            self.set_presence(at, PresenceState::Silent); // at the front, the search would find the claim itself
         }
         if self.deadlock_on_return(at).is_some() {
             // Also behind claims with the same time.
             let last = self.stamp.plus(Duration::from_nanos(1));
-            self.rejoin_queue(at, |ticket| ticket.come_last(last));
+            self.rejoin_queue(at, |ticket| ticket.move_to_back(last));
             if let Some(deadlock) = self.deadlock_on_return(at) {
-                return self.end_ticket(at, deadlock, events);
+                return self.refuse_ticket(at, deadlock, events);
             }
         }
-        self.move_to(at, PresenceState::Here);
+        self.set_presence(at, PresenceState::Here);
     }
 
     /// The deadlock that a passed-over claim would close at its own position.
     fn deadlock_on_return(&mut self, at: Ref<Ticket>) -> Option<Refusal> {
         let ticket = self.tickets.at(at);
-        let wanted: Vec<WantedLock> = self.wanted_by(ticket).collect();
+        let wanted: Vec<WantedLock> = self.wanted_locks(ticket).collect();
         let new_claim = NewClaim {
-            queue_key: ticket.own_queue_key(),
+            queue_key: ticket.queue_key_if_present(),
             session: ticket.session(),
             name: self.waiter_name(ticket),
             wanted: &wanted,
@@ -272,63 +277,63 @@ impl Machine {
         // The claim gets the longest search. If that ends early, the claim keeps its position:
         // otherwise a long queue would lose its order when a server restarts.
         let mut visits = DEADLOCK_VISITS_MAX;
-        let refusal = self.refuse_deadlock(new_claim, &mut visits).err();
-        let refusal =
-            refusal.filter(|it| matches!(it, Refusal::Deadlock { .. }) && !ticket.has_choice());
-        self.spend_visits(visits);
+        let refusal = self.check_deadlock(new_claim, &mut visits).err();
+        let refusal = refusal
+            .filter(|it| matches!(it, Refusal::Deadlock { .. }) && !ticket.can_switch_locks());
+        self.spend_deadlock_visits(visits);
         refusal
     }
 
     /// Handles the report that a server has no client of this claim any more. It covers requests up
     /// to the number of `last`.
-    pub(in crate::machine) fn caller_left(
+    pub(in crate::machine) fn on_caller_left(
         &mut self,
         (zone, id): (ZoneId, TicketId),
         last: CommandId,
         returns: bool,
         events: &mut Vec<Event>,
     ) -> Result<Answer, Refusal> {
-        let found = self.tickets.named(zone, &id);
+        let found = self.tickets.find(zone, &id);
         let known = found.filter(|at| {
             let ticket = self.tickets.at(*at);
             ticket.session().is_none() || ticket.callers.is_some()
         });
-        let waiting = known.filter(|at| self.still_waits(*at, events));
+        let waiting = known.filter(|at| self.refresh_wait(*at, events));
         let at = waiting.ok_or(Refusal::NoSuchTicket)?;
-        if let Some(callers) = self.tickets.callers_mut(at) {
+        if let Some(callers) = self.tickets.presence_mut(at) {
             callers.returns |= returns;
             callers
                 .servers
                 .retain(|command_id| command_id.node != last.node || *command_id > last);
         }
-        self.budget.allow_one();
+        self.budget.allow_one_key();
         let ticket = self.tickets.at(at);
         // Before the log recorded clients, a claim without a key had a single client.
         let was_only = ticket.callers.is_none() && matches!(ticket.requester, Requester::Anonymous);
         if returns && ticket.is_passed_over() {
-            self.come_back(at, last.node, events); // an earlier report had passed it over
-        } else if was_only || !self.has_callers(at) {
-            self.abandon(at, events);
-            self.wake(false, events);
+            self.on_waiter_returned(at, last.node, events); // an earlier report had passed it over
+        } else if was_only || !self.prune_and_check_callers(at) {
+            self.on_ticket_abandoned(at, events);
+            self.serve_marked_locks(false, events);
         }
         // Its wait may have ended during an offer.
-        let found = self.tickets.named(zone, &id);
+        let found = self.tickets.find(zone, &id);
         if let Some(at) = found.filter(|at| !self.is_ticket_alive(self.tickets.at(*at))) {
-            self.fail(at, events);
-            self.wake(false, events);
+            self.expire_ticket(at, events);
+            self.serve_marked_locks(false, events);
         }
         // The claim may have been served, or have ended.
         Ok(match self.tickets.get(zone, &id) {
             Some(ticket) => Answer::Queued {
                 ticket: id,
-                position: self.stands(ticket),
+                position: self.reported_position(ticket),
             },
             None => Answer::Cancelled { ticket: id },
         })
     }
 
     /// Whether the log records the clients of this waiting claim.
-    pub(crate) fn knows_callers(&self, zone: ZoneId, id: TicketId) -> bool {
+    pub(crate) fn is_presence_tracked(&self, zone: ZoneId, id: TicketId) -> bool {
         let ticket = self.tickets.get(zone, &id);
         ticket.is_some_and(|ticket| ticket.callers.is_some())
     }
@@ -341,7 +346,10 @@ impl Machine {
 
     /// The claims that have a client at this server, each with the last request for it that the
     /// server took. Walks all waiting claims.
-    pub(crate) fn callers_at(&self, node: NodeId) -> Vec<(ZoneId, TicketId, CommandId)> {
+    pub(crate) fn tickets_with_caller_at(
+        &self,
+        node: NodeId,
+    ) -> Vec<(ZoneId, TicketId, CommandId)> {
         let mut all = Vec::new();
         for (_, ticket) in self.tickets.iter() {
             let callers = ticket.callers.iter();
@@ -354,7 +362,7 @@ impl Machine {
 
     /// Whether a client may still wait for this claim, as far as the log knows. Removes servers
     /// that have none for certain: they restarted, left the cluster, or take no clients.
-    pub(in crate::machine) fn has_callers(&mut self, at: Ref<Ticket>) -> bool {
+    pub(in crate::machine) fn prune_and_check_callers(&mut self, at: Ref<Ticket>) -> bool {
         let (command_ids, shared) = (&self.command_ids, &self.shared);
         let is_over = |command_id: &CommandId| {
             let newer = command_ids
@@ -362,28 +370,32 @@ impl Machine {
                 .is_some_and(|seen| seen.boot > command_id.boot);
             newer || !shared.takes_clients(command_id.node)
         };
-        let Some(callers) = self.tickets.callers_mut(at) else {
+        let Some(callers) = self.tickets.presence_mut(at) else {
             return true; // from before the log recorded clients
         };
         callers.servers.retain(|command_id| !is_over(command_id));
-        callers.may_be_there()
+        callers.is_possibly_present()
     }
 
     /// Handles claims of servers that may have left the cluster. The deadline of a claim without a
     /// client passes at once. So the next entries end it or pass it over, in pieces.
-    pub(in crate::machine) fn leave_removed(&mut self, claims: &[Ref<Ticket>], now: ClusterTime) {
+    pub(in crate::machine) fn on_servers_removed(
+        &mut self,
+        claims: &[Ref<Ticket>],
+        now: ClusterTime,
+    ) {
         for &at in claims {
             let ticket = self.tickets.at(at);
-            if !ticket.offered && ticket.needs_caller() && !self.has_callers(at) {
+            if !ticket.offered && ticket.needs_caller() && !self.prune_and_check_callers(at) {
                 self.tickets
-                    .change(at, |ticket| ticket.deadline = ticket.deadline.min(now));
+                    .update(at, |ticket| ticket.deadline = ticket.deadline.min(now));
             }
         }
     }
 
     /// Whether one of the servers with a client of the claim answered the last time that it was
     /// asked.
-    fn is_attended(&self, at: Ref<Ticket>) -> bool {
+    fn has_responsive_server(&self, at: Ref<Ticket>) -> bool {
         let Some(callers) = &self.tickets.at(at).callers else {
             return true;
         };
@@ -398,57 +410,57 @@ impl Machine {
     /// Whether a claim whose turn has come is granted without an offer. What lives with a session
     /// ends with it, so it does not matter whether the client is there. A static lock outlives the
     /// session. If its client is gone, it is granted for as long as the session lives.
-    pub(in crate::machine) fn needs_no_offer(&mut self, at: Ref<Ticket>) -> bool {
+    pub(in crate::machine) fn can_skip_offer(&mut self, at: Ref<Ticket>) -> bool {
         let ticket = self.tickets.at(at);
         let (in_session, is_static) = (ticket.session().is_some(), ticket.callers.is_some());
-        in_session && !(is_static && self.has_callers(at))
+        in_session && !(is_static && self.prune_and_check_callers(at))
     }
 
     /// Handles a claim without clients. One that a retry can find again keeps its position for a
     /// while, and one of a session for as long as that lives. A conversion continues, because its
-    /// holder has a lock already. The caller must then call [`Self::wake`].
-    fn abandon(&mut self, at: Ref<Ticket>, events: &mut Vec<Event>) {
+    /// holder has a lock already. The caller must then call [`Self::serve_marked_locks`].
+    fn on_ticket_abandoned(&mut self, at: Ref<Ticket>, events: &mut Vec<Event>) {
         let ticket = self.tickets.at(at);
         match &ticket.requester {
-            Requester::Anonymous => self.end_ticket(at, Refusal::Cancelled, events),
-            Requester::Key(_) if ticket.converts().is_none() => {
-                self.pass_over(at, PresenceState::Left, events);
+            Requester::Anonymous => self.refuse_ticket(at, Refusal::Cancelled, events),
+            Requester::Key(_) if ticket.converted_grant().is_none() => {
+                self.pass_over_ticket(at, PresenceState::Left, events);
             }
             Requester::Key(_) if ticket.offered => {
                 let soon = self.stamp.plus(Duration::from_millis(OFFER_MS));
                 self.rejoin_queue(at, |ticket| ticket.deadline = ticket.deadline.min(soon));
             }
             Requester::Session { .. } if ticket.offered || ticket.is_passed_over() => {
-                self.stand_again(at, events);
+                self.restore_queue_position(at, events);
             }
             Requester::Key(_) | Requester::Session { .. } => {}
         }
     }
 
     /// Whether a claim whose turn has come can be offered its locks. If not, it is passed over. The
-    /// caller must then call [`Self::wake`].
-    pub(in crate::machine) fn is_there(
+    /// caller must then call [`Self::serve_marked_locks`].
+    pub(in crate::machine) fn pass_over_unless_present(
         &mut self,
         at: Ref<Ticket>,
         events: &mut Vec<Event>,
     ) -> bool {
-        let has_callers = self.has_callers(at);
-        if self.tickets.at(at).converts().is_some() {
+        let has_callers = self.prune_and_check_callers(at);
+        if self.tickets.at(at).converted_grant().is_some() {
             return true; // others may wait for what its holder has, so it goes before all of them
         }
         if !has_callers {
-            self.abandon(at, events);
+            self.on_ticket_abandoned(at, events);
             return false;
         }
-        if self.is_attended(at) {
+        if self.has_responsive_server(at) {
             return true;
         }
-        self.pass_over(at, PresenceState::Silent, events);
+        self.pass_over_ticket(at, PresenceState::Silent, events);
         false
     }
 
     /// Whether an expired ticket would still wait if its client were there.
-    pub(in crate::machine) fn ends_early(&self, ticket: &Ticket) -> bool {
+    pub(in crate::machine) fn is_expired_by_absence(&self, ticket: &Ticket) -> bool {
         let callers = ticket.callers.as_ref();
         callers.map_or(ticket.offered, |callers| callers.until > self.stamp)
     }
@@ -463,15 +475,15 @@ impl Machine {
         let session = ticket.session();
         callers.is_some_and(|callers| waits(callers))
             && session.is_none_or(|session| self.is_session_alive(session))
-            && ticket.converts().is_none()
+            && ticket.converted_grant().is_none()
     }
 
     /// If the ticket's offer has expired, notes that its servers did not answer in time. None of
     /// their claims gets an offer until they send something.
-    pub(in crate::machine) fn note_silence(&mut self, at: Ref<Ticket>) {
+    pub(in crate::machine) fn mark_servers_silent(&mut self, at: Ref<Ticket>) {
         let ticket = self.tickets.at(at);
         let is_late =
-            ticket.offered && ticket.converts().is_none() && ticket.deadline <= self.stamp;
+            ticket.offered && ticket.converted_grant().is_none() && ticket.deadline <= self.stamp;
         let callers = ticket.callers.iter().filter(|_| is_late);
         for command_id in callers.flat_map(|callers| &callers.servers) {
             let seen = self.command_ids.get_mut(&command_id.node);
@@ -482,23 +494,27 @@ impl Machine {
     }
 
     /// Handles a claim whose client did not answer an offer in time, or may be gone.
-    pub(in crate::machine) fn lack_caller(&mut self, at: Ref<Ticket>, events: &mut Vec<Event>) {
-        if self.has_callers(at) {
-            self.pass_over(at, PresenceState::Silent, events);
+    pub(in crate::machine) fn on_caller_missing(
+        &mut self,
+        at: Ref<Ticket>,
+        events: &mut Vec<Event>,
+    ) {
+        if self.prune_and_check_callers(at) {
+            self.pass_over_ticket(at, PresenceState::Silent, events);
         } else {
-            self.abandon(at, events);
+            self.on_ticket_abandoned(at, events);
         }
     }
 
-    fn pass_over(&mut self, at: Ref<Ticket>, state: PresenceState, events: &mut Vec<Event>) {
-        self.move_to(at, state);
+    fn pass_over_ticket(&mut self, at: Ref<Ticket>, state: PresenceState, events: &mut Vec<Event>) {
+        self.set_presence(at, state);
         let ticket = self.tickets.at(at).id;
         events.push(Event::PassedOver { ticket });
     }
 
     /// Moves a claim to the position that it has in this state, and marks its locks for
-    /// [`Self::wake`].
-    fn move_to(&mut self, at: Ref<Ticket>, state: PresenceState) {
+    /// [`Self::serve_marked_locks`].
+    fn set_presence(&mut self, at: Ref<Ticket>, state: PresenceState) {
         let (now, was_offered) = (self.stamp, self.tickets.at(at).offered);
         self.rejoin_queue(at, |ticket| {
             ticket.offered = false;
@@ -506,12 +522,12 @@ impl Machine {
                 callers.state = state;
                 ticket.deadline = match state {
                     PresenceState::Here | PresenceState::Silent => callers.until,
-                    PresenceState::Left => callers.until.min(now.plus(POSITION_KEPT)),
+                    PresenceState::Left => callers.until.min(now.plus(POSITION_RETENTION)),
                 };
             }
         });
         if was_offered {
-            self.wait_for_own_pairs(at);
+            self.requeue_at_claimed_pairs(at);
         }
     }
 }

@@ -12,17 +12,17 @@ use alloc::vec::Vec;
 impl Machine {
     /// Applies a change if the configuration is the expected one. This makes a change happen only
     /// once: a retry finds the change applied, and is told so.
-    pub(in crate::machine) fn configure(
+    pub(in crate::machine) fn apply_config_change(
         &mut self,
         origin: LogPosition,
         command: &Command,
         configure: &Configure,
     ) -> Answer {
-        match self.plan_change(origin, command, configure) {
+        match self.plan_config_change(origin, command, configure) {
             Ok((_, Some(_))) if self.is_outdated(command) => Answer::Refused(Refusal::Outdated),
             Ok((mark, next)) => {
                 if let Some(next) = next {
-                    self.go_by(next, self.stamp);
+                    self.install_config(next, self.stamp);
                     self.continue_recheck();
                 }
                 Answer::Configured { mark }
@@ -32,14 +32,14 @@ impl Machine {
     }
 
     /// Replaces the shared configuration at the time `now`.
-    pub(in crate::machine) fn go_by(&mut self, next: SharedConfig, now: ClusterTime) {
+    pub(in crate::machine) fn install_config(&mut self, next: SharedConfig, now: ClusterTime) {
         let old = core::mem::replace(&mut self.shared, next);
         if self.level >= Level::SENDER_TIME {
-            return self.plan_recheck(&old);
+            return self.begin_recheck_if_needed(&old);
         }
         let all = |machine: &Self| Vec::from_iter(machine.tickets.iter().map(|(at, _)| at));
         if old.members() != self.shared.members() && self.level >= Level::IN_TIME {
-            self.leave_removed(&all(self), now);
+            self.on_servers_removed(&all(self), now);
         }
         if old.rights() != self.shared.rights() {
             self.end_forbidden_waits(&all(self), now);
@@ -48,7 +48,7 @@ impl Machine {
 
     /// The configuration after a change, without applying it. `None` if the change was applied
     /// before.
-    pub(in crate::machine) fn plan_change(
+    pub(in crate::machine) fn plan_config_change(
         &self,
         origin: LogPosition,
         command: &Command,
@@ -69,10 +69,13 @@ impl Machine {
             false => AdmissionRules::Lenient,
         };
         let at = (origin.slot, self.stamp);
-        match self.shared.apply_by(admission, at, by, *expect, change) {
-            Ok(next) => Ok((next.mark(), Some(next))),
+        match self
+            .shared
+            .apply_with_rules(admission, at, by, *expect, change)
+        {
+            Ok(next) => Ok((next.version(), Some(next))),
             Err(Refused::Moved { now }) => {
-                let made = self.shared.made(by, *expect, change);
+                let made = self.shared.version_made_by(by, *expect, change);
                 let mark = made.ok_or(Refusal::ConfigMoved { now })?;
                 Ok((mark, None))
             }

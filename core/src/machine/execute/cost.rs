@@ -26,34 +26,34 @@ impl Machine {
         let lane = Lane::new(header.zone, header.is_renewal());
         let of_whole = || {
             let command = header.decode();
-            command.map_or(0, |it| self.cost_beyond_plain(it.zone, &it.operation))
+            command.map_or(0, |it| self.extra_cost(it.zone, &it.operation))
         };
         (
             lane,
-            plain + self.cost_by_header(&header).unwrap_or_else(of_whole),
+            plain + self.extra_cost_by_header(&header).unwrap_or_else(of_whole),
         )
     }
 
-    /// [`Self::cost_beyond_plain`] for the most frequent commands, without decoding them.
-    fn cost_by_header(&self, header: &CommandHeader<'_>) -> Option<usize> {
-        let keys = match header.fence_released() {
-            Some(fence) => self.keys_of_grant(header.zone, fence),
-            None if self.rules.len() == 0 => usize::try_from(header.keys_claimed()?).ok()?,
+    /// [`Self::extra_cost`] for the most frequent commands, without decoding them.
+    fn extra_cost_by_header(&self, header: &CommandHeader<'_>) -> Option<usize> {
+        let keys = match header.released_fence() {
+            Some(fence) => self.grant_key_count_by_fence(header.zone, fence),
+            None if self.rules.len() == 0 => usize::try_from(header.claimed_key_count()?).ok()?,
             None => return None,
         };
         (keys <= CLAIM_KEYS_MAX).then_some(keys / KEYS_A_UNIT)
     }
 
-    fn keys_of_grant(&self, zone: ZoneId, fence: Fence) -> usize {
-        let grant = self.grants.named(zone, &fence);
-        grant.map_or(0, |at| self.grants.keys_held(at))
+    fn grant_key_count_by_fence(&self, zone: ZoneId, fence: Fence) -> usize {
+        let grant = self.grants.find(zone, &fence);
+        grant.map_or(0, |at| self.grants.key_count(at))
     }
 
-    fn cost_beyond_plain(&self, zone: ZoneId, operation: &Operation) -> usize {
-        let held = |fence: &Fence| self.keys_of_grant(zone, *fence);
+    fn extra_cost(&self, zone: ZoneId, operation: &Operation) -> usize {
+        let held = |fence: &Fence| self.grant_key_count_by_fence(zone, *fence);
         let wanted = |ticket: &TicketId| {
-            let ticket = self.tickets.named(zone, ticket);
-            ticket.map_or(0, |at| self.keys_touched(at))
+            let ticket = self.tickets.find(zone, ticket);
+            ticket.map_or(0, |at| self.touched_key_count(at))
         };
         // Finding those that apply would take as long as the command. A counter is half a key.
         let counters = self.rules.len().min(CLAIM_LIMITS_MAX) / 2;
@@ -62,7 +62,7 @@ impl Machine {
                 acquire.parts.count() + acquire.parts.indirect().map_or(0, |_| counters)
             }
             Operation::Push { channel, .. } => {
-                let matched = self.workers.terms_for(zone, channel) * channel.as_bytes().len();
+                let matched = self.workers.term_count_for(zone, channel) * channel.as_bytes().len();
                 return counters / KEYS_A_UNIT + matched / MATCHED_BYTES_A_UNIT;
             }
             Operation::Release { fence, .. }
@@ -76,7 +76,7 @@ impl Machine {
             | Operation::Confirm { ticket }
             | Operation::CallerLeft { ticket, .. } => wanted(ticket),
             Operation::SetLimit { .. } | Operation::RemoveLimit { .. }
-                if self.remembers_searches() =>
+                if self.has_search_cache() =>
             {
                 self.workers.count_in(zone)
             }

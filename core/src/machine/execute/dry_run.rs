@@ -8,7 +8,7 @@ use crate::base::limits::BLOCKERS_SHOWN_MAX;
 use crate::collections::table::Ref;
 use crate::machine::lock::convert::ConversionStep;
 use crate::machine::lock::grant::WantedLock;
-use crate::machine::lock::plan::{ClaimPlan, ClaimToDecide, known};
+use crate::machine::lock::plan::{ClaimPlan, ClaimToDecide, existing_locks};
 use crate::machine::lock::wait_queue::position_behind;
 use crate::machine::store::queue_key::QueueKey;
 use crate::machine::store::records::{Grant, Lock, Session};
@@ -45,12 +45,12 @@ impl Machine {
     /// still count here until they are removed. The command is treated as new, although a retry may
     /// already have an answer. A take that needs [`Self::resume_dry_run`] fails as `Outdated`.
     pub(crate) fn dry_run(&self, command: &Command) -> DryRun {
-        self.foresee(command).unwrap_or_else(DryRun::Fail)
+        self.dry_run_operation(command).unwrap_or_else(DryRun::Fail)
     }
 
     /// The session that numbers a command, if any. It does not matter for renewals and changes of
     /// the configuration, which are never answered from memory.
-    pub(in crate::machine) fn session_that_asks(
+    pub(in crate::machine) fn requesting_session(
         &self,
         command: &Command,
     ) -> Result<Option<Ref<Session>>, Refusal> {
@@ -60,13 +60,13 @@ impl Machine {
         );
         match command.client {
             RetryIdentity::Session { id, .. } if is_numbered => {
-                self.living_session(command.zone, id).map(Some)
+                self.require_live_session(command.zone, id).map(Some)
             }
             RetryIdentity::Session { .. } | RetryIdentity::None | RetryIdentity::Key(_) => Ok(None),
         }
     }
 
-    pub(in crate::machine) fn foresee_claim(
+    pub(in crate::machine) fn dry_run_claim(
         &self,
         command: &Command,
         acquire: &Acquire,
@@ -74,61 +74,63 @@ impl Machine {
     ) -> Result<DryRun, Refusal> {
         let zone = command.zone;
         let found = acquire.parts.iter();
-        let found = found.map(|part| self.locks.named(zone, part.key.as_bytes()));
+        let found = found.map(|part| self.locks.find(zone, part.key.as_bytes()));
         let found: Vec<Option<Ref<Lock>>> = found.collect();
         if let Some(entered) = self.plan_reentry(session, &found, acquire) {
-            return Ok(DryRun::Get(self.parts_held(entered?)));
+            return Ok(DryRun::Get(self.held_lock_set(entered?)));
         }
-        let ticket = LogPosition::after(self.applied).ticket();
-        let queue_key = QueueKey::of_claim(self.stamp, acquire.priority, ticket);
+        let ticket = LogPosition::first_after(self.applied).ticket_id();
+        let queue_key = QueueKey::for_claim(self.stamp, acquire.priority, ticket);
         if acquire.parts.indirect().is_some() {
-            return self.foresee_indirect(
+            return self.dry_run_indirect(
                 (command, acquire),
                 queue_key,
-                ChannelSearch::of_dry_run(),
+                ChannelSearch::for_dry_run(),
             );
         }
-        let name = self.holder_to_keep(command, acquire, session);
+        let name = self.holder_name_to_store(command, acquire, session);
         let claim = ClaimToDecide {
             zone,
             acquire,
             found: &found,
             queue_key,
             session,
-            name: self.name(&name, session),
+            name: self.display_name(&name, session),
             user: &command.principal,
         };
         let mut visits = self.limits.deadlock_visits;
-        Ok(match self.plan(&claim, &mut visits)? {
+        Ok(match self.plan_claim(&claim, &mut visits)? {
             ClaimPlan::Free => DryRun::Get(acquire.parts.clone()),
             ClaimPlan::One(parts) => {
-                return self.foresee_claim(command, &acquire.of_one(parts), session);
+                return self.dry_run_claim(command, &acquire.narrowed_to(parts), session);
             }
             ClaimPlan::Waits => {
-                let known = known(&found, &acquire.parts);
-                self.foresee_wait(queue_key, None, &known, acquire.any.is_some())
+                let known = existing_locks(&found, &acquire.parts);
+                self.dry_run_wait(queue_key, None, &known, acquire.any.is_some())
             }
         })
     }
 
-    pub(in crate::machine) fn foresee_conversion(
+    pub(in crate::machine) fn dry_run_conversion(
         &self,
         zone: ZoneId,
         convert: &Convert,
         session: Option<Ref<Session>>,
     ) -> Result<DryRun, Refusal> {
-        let queue_key =
-            QueueKey::of_conversion(self.stamp, LogPosition::after(self.applied).ticket());
+        let queue_key = QueueKey::for_conversion(
+            self.stamp,
+            LogPosition::first_after(self.applied).ticket_id(),
+        );
         let mut visits = self.limits.deadlock_visits;
         let judged = self.plan_conversion((zone, convert), queue_key, session, &mut visits);
         let (grant, changes, course) = judged?;
         Ok(match course {
             ConversionStep::Less | ConversionStep::More => DryRun::Get(convert.parts.clone()),
-            ConversionStep::Waits => self.foresee_wait(queue_key, Some(grant), &changes, false),
+            ConversionStep::Waits => self.dry_run_wait(queue_key, Some(grant), &changes, false),
         })
     }
 
-    fn foresee_wait(
+    fn dry_run_wait(
         &self,
         queue_key: QueueKey,
         converts: Option<Ref<Grant>>,
@@ -136,36 +138,36 @@ impl Machine {
         any: bool,
     ) -> DryRun {
         DryRun::Wait {
-            position: self.position_of(queue_key, wanted, any),
+            position: self.predicted_position(queue_key, wanted, any),
             by: self.blockers(queue_key, converts, wanted.iter().copied()),
         }
     }
 
-    pub(in crate::machine) fn living_session(
+    pub(in crate::machine) fn require_live_session(
         &self,
         zone: ZoneId,
         id: SessionId,
     ) -> Result<Ref<Session>, Refusal> {
-        let found = self.session_of(zone, id);
-        found.ok_or_else(|| self.why_gone(zone, id))
+        let found = self.find_live_session(zone, id);
+        found.ok_or_else(|| self.missing_session_refusal(zone, id))
     }
 
     /// Some of the grants that would end with a session.
-    pub(in crate::machine) fn ended_with(&self, session: Ref<Session>) -> Vec<Ref<Grant>> {
-        let grants = self.grants.of(self.sessions.at(session));
-        let alive = grants.filter(|at| self.is_alive(self.grants.at(*at)));
+    pub(in crate::machine) fn grants_ending_with(&self, session: Ref<Session>) -> Vec<Ref<Grant>> {
+        let grants = self.grants.in_session(self.sessions.at(session));
+        let alive = grants.filter(|at| self.is_grant_alive(self.grants.at(*at)));
         alive.take(BLOCKERS_SHOWN_MAX).collect()
     }
 
     /// The position that a claim would get in its queues.
-    pub(in crate::machine) fn position_of(
+    pub(in crate::machine) fn predicted_position(
         &self,
         queue_key: QueueKey,
         wanted: &[WantedLock],
         any: bool,
     ) -> u64 {
         let before = wanted.iter().map(|wanted| {
-            let last = self.last_before(queue_key, *wanted);
+            let last = self.last_entry_before(queue_key, *wanted);
             last.map_or(0, |at| u64::from(self.queues.rank(at)) + 1)
         });
         position_behind(before, any)

@@ -28,7 +28,9 @@ use crate::machine::work_queue::{ChannelSearch, SearchUnfinished};
 use crate::machine::{LogPosition, Machine};
 use crate::protocol::answer::{Answer, Event, Refusal, Table as Limited};
 use crate::protocol::command::{Acquire, Command, Mode};
-use crate::protocol::key::{Key, KeyKind, LIMIT_NAME, TOLERATES_NAME, Value, is_counter, text_in};
+use crate::protocol::key::{
+    Key, KeyKind, LIMIT_NAME, TOLERATES_NAME, Value, is_counter, reserved_text,
+};
 use crate::protocol::lock_set::{LockSet, Part};
 use alloc::borrow::Cow;
 use alloc::boxed::Box;
@@ -57,11 +59,11 @@ impl ResolvedLocks {
 
 impl Acquire {
     /// The locks of an indirect claim. A worker's key gets the taints that it tolerates.
-    pub(in crate::machine) fn asked(&self) -> Cow<'_, LockSet> {
+    pub(in crate::machine) fn requested_locks(&self) -> Cow<'_, LockSet> {
         if !self.tolerates.is_empty() && self.parts.is_for_item() {
             let Part { key, mode } = self.parts.first();
             let taints = Value::Bytes(self.tolerates.as_bytes().into());
-            if let Ok(key) = key.with(TOLERATES_NAME, taints) {
+            if let Ok(key) = key.with_pair(TOLERATES_NAME, taints) {
                 return Cow::Owned(LockSet::one(key, *mode));
             }
         }
@@ -78,21 +80,21 @@ impl Machine {
         queue_key: QueueKey,
         part: &Part,
     ) -> bool {
-        let found = self.locks.named(zone, part.key.as_bytes());
-        let (_, n, capacity) = part.mode.numbers();
+        let found = self.locks.find(zone, part.key.as_bytes());
+        let (_, n, capacity) = part.mode.to_numbers();
         match found.filter(|at| self.queues.is_used(self.locks.at(*at))) {
             None => n <= capacity,
             Some(at) if is_counter(part.key.as_bytes()) => {
                 self.locks.permits_taken(at) + u64::from(n) <= u64::from(capacity)
                     && self.is_in_front(queue_key, at)
             }
-            Some(at) => self.is_first(queue_key, WantedLock::new(at, part.mode)),
+            Some(at) => self.can_take_now(queue_key, WantedLock::new(at, part.mode)),
         }
     }
 
     /// Finds the locks of an indirect claim. It keeps waiting for the lock `stands` while that stops
     /// it. The refusal is `Outdated` if the search for a channel is unfinished.
-    pub(in crate::machine) fn resolve(
+    pub(in crate::machine) fn resolve_indirect(
         &self,
         (zone, asked): (ZoneId, &LockSet),
         (queue_key, stands): (QueueKey, Option<&[u8]>),
@@ -102,7 +104,8 @@ impl Machine {
         let permits = (own.mode == Mode::Shared).then(|| own.key.permits());
         let Some(n) = permits.flatten() else {
             let is_next = self.is_free_for(zone, queue_key, own);
-            let found = is_next.then(|| self.next_channel((zone, &own.key), queue_key, search));
+            let found =
+                is_next.then(|| self.find_next_channel((zone, &own.key), queue_key, search));
             let found = found
                 .transpose()
                 .map_err(|SearchUnfinished| Refusal::Outdated)?;
@@ -110,16 +113,16 @@ impl Machine {
                 .flatten()
                 .unwrap_or_else(|| ResolvedLocks::Blocked(own.clone())));
         };
-        let mut parts = self.counters(zone, own.key.as_bytes(), n)?;
+        let mut parts = self.applicable_counters(zone, own.key.as_bytes(), n)?;
         // A claim for more than the maximum would hold back all others for ever.
-        if let Some(small) = parts.iter().find(|part| n > part.mode.numbers().2) {
-            return Err(self.limit_full(zone, queue_key, small));
+        if let Some(small) = parts.iter().find(|part| n > part.mode.to_numbers().2) {
+            return Err(self.limit_full_refusal(zone, queue_key, small));
         }
         for part in asked.iter() {
             let mut part = part.clone();
-            if let Some(lock) = self.locks.named(zone, part.key.as_bytes()) {
+            if let Some(lock) = self.locks.find(zone, part.key.as_bytes()) {
                 if stands.is_some() {
-                    part.mode = self.resized(lock, part.mode);
+                    part.mode = self.mode_with_current_capacity(lock, part.mode);
                 }
                 self.check_sharing(lock, part.mode)?;
             }
@@ -137,7 +140,7 @@ impl Machine {
     }
 
     /// The mode of a waiting claim with the present capacity of its lock, if its permits fit that.
-    fn resized(&self, lock: Ref<Lock>, mode: Mode) -> Mode {
+    fn mode_with_current_capacity(&self, lock: Ref<Lock>, mode: Mode) -> Mode {
         let lock = self.locks.at(lock);
         let capacity = self.locks.capacity(lock);
         match (mode, capacity.filter(|_| self.queues.is_used(lock))) {
@@ -160,23 +163,23 @@ impl Machine {
             return Err(Refusal::ZoneClosed);
         }
         self.check_taints(zone, &acquire.parts, &acquire.tolerates)?;
-        let resolved = self.resolve((zone, asked), (queue_key, None), search)?;
+        let resolved = self.resolve_indirect((zone, asked), (queue_key, None), search)?;
         let exceeded = match &resolved {
-            ResolvedLocks::Free { parts, .. } => self.exceeded(zone, parts.len(), true),
+            ResolvedLocks::Free { parts, .. } => self.exceeded_zone_limit(zone, parts.len(), true),
             ResolvedLocks::Blocked(part) if acquire.wait_ms == 0 => {
-                return Err(self.why_blocked(zone, queue_key, part));
+                return Err(self.blocked_refusal(zone, queue_key, part));
             }
             ResolvedLocks::Blocked(part) => {
                 let is_new = part.key.kind() == KeyKind::Workers
-                    && self.locks.named(zone, part.key.as_bytes()).is_none();
+                    && self.locks.find(zone, part.key.as_bytes()).is_none();
                 let is_full = is_new && self.workers.count_in(zone) >= self.limits.selectors;
                 let too_many = is_full.then_some(Limited::Selectors);
-                too_many.or_else(|| self.exceeded(zone, 1, false))
+                too_many.or_else(|| self.exceeded_zone_limit(zone, 1, false))
             }
         };
         exceeded.map_or(Ok(()), |what| Err(Refusal::Quota { what }))?;
-        if let Some(allowance) = self.allowance(zone, &command.principal) {
-            allowance.check(&acquire.parts, acquire.locks_counted())?;
+        if let Some(allowance) = self.user_allowance(zone, &command.principal) {
+            allowance.check(&acquire.parts, acquire.quota_lock_count())?;
         }
         Ok(resolved)
     }
@@ -187,55 +190,56 @@ impl Machine {
         (origin, command, acquire): (LogPosition, &Command, &Acquire),
         from: RequestSource,
     ) -> Result<(Answer, Option<RequestOutcome>), Refusal> {
-        let (zone, asked) = (command.zone, acquire.asked());
-        let queue_key = QueueKey::of_claim(self.stamp, acquire.priority, origin.ticket());
+        let (zone, asked) = (command.zone, acquire.requested_locks());
+        let queue_key = QueueKey::for_claim(self.stamp, acquire.priority, origin.ticket_id());
         let own = (zone, &asked.last().key);
-        let (judged, passed) = self.searching(own, |machine, search| {
+        let (judged, passed) = self.run_channel_search(own, |machine, search| {
             machine.plan_indirect((command, acquire), (&asked, queue_key), search)
         });
         self.budget.spend_visits(passed);
-        let resolved = self.after_deferred_claims(own, queue_key, judged)?;
-        let holder = self.holder_to_keep(command, acquire, from.session());
-        let mut options = self.options_of(command, acquire, holder);
+        let resolved = self.check_deferred_claims(own, queue_key, judged)?;
+        let holder = self.holder_name_to_store(command, acquire, from.session());
+        let mut options = self.grant_options_for(command, acquire, holder);
         Ok(match resolved {
             ResolvedLocks::Free { parts, turn } => {
-                turn.iter().for_each(|it| self.items.pass(zone, it));
-                let wanted = self.records_for(zone, &parts);
+                turn.iter()
+                    .for_each(|it| self.items.advance_round_robin(zone, it));
+                let wanted = self.ensure_lock_records(zone, &parts);
                 let grant = self.grant_at_once(&wanted, options, (command, from));
-                self.granted(grant, visible(parts))
+                self.granted_answer(grant, client_visible_locks(parts))
             }
             ResolvedLocks::Blocked(part) => {
-                let wanted = self.records_for(zone, &[part]);
+                let wanted = self.ensure_lock_records(zone, &[part]);
                 // The command's bytes would keep its whole entry in memory.
                 let copy = |part: &Part| Part {
                     key: Key::copied(part.key.as_bytes()),
                     mode: part.mode,
                 };
-                options.asked = Some(Box::new(LockSet::sorted(asked.iter().map(copy))));
-                let (ticket, action) = ((origin.ticket(), zone), TicketAction::Take(options));
+                options.asked = Some(Box::new(LockSet::from_sorted(asked.iter().map(copy))));
+                let (ticket, action) = ((origin.ticket_id(), zone), TicketAction::Take(options));
                 self.enqueue(&wanted, ticket, acquire.wait_ms, action, from)
             }
         })
     }
 
     /// What would become of a new indirect claim. The refusal is `Outdated` if the search is unfinished.
-    pub(in crate::machine) fn foresee_indirect(
+    pub(in crate::machine) fn dry_run_indirect(
         &self,
         (command, acquire): (&Command, &Acquire),
         queue_key: QueueKey,
         mut search: ChannelSearch,
     ) -> Result<DryRun, Refusal> {
-        let asked = acquire.asked();
+        let asked = acquire.requested_locks();
         let resolved = self.plan_indirect((command, acquire), (&asked, queue_key), &mut search);
         Ok(match resolved? {
-            ResolvedLocks::Free { parts, .. } => DryRun::Get(visible(parts)),
+            ResolvedLocks::Free { parts, .. } => DryRun::Get(client_visible_locks(parts)),
             ResolvedLocks::Blocked(part) => {
-                let lock = self.locks.named(command.zone, part.key.as_bytes());
+                let lock = self.locks.find(command.zone, part.key.as_bytes());
                 let wanted = lock.map(|lock| WantedLock::new(lock, part.mode));
                 DryRun::Wait {
-                    position: self.position_of(queue_key, wanted.as_slice(), false),
+                    position: self.predicted_position(queue_key, wanted.as_slice(), false),
                     by: self
-                        .why_blocked(command.zone, queue_key, &part)
+                        .blocked_refusal(command.zone, queue_key, &part)
                         .into_holders(),
                 }
             }
@@ -243,7 +247,7 @@ impl Machine {
     }
 
     /// The refusal of an indirect claim that does not wait for this lock any longer.
-    pub(in crate::machine) fn why_blocked(
+    pub(in crate::machine) fn blocked_refusal(
         &self,
         zone: ZoneId,
         queue_key: QueueKey,
@@ -251,9 +255,9 @@ impl Machine {
     ) -> Refusal {
         match part.key.kind() {
             KeyKind::Workers => Refusal::NoItem,
-            KeyKind::Counter => self.limit_full(zone, queue_key, part),
+            KeyKind::Counter => self.limit_full_refusal(zone, queue_key, part),
             KeyKind::Plain | KeyKind::Channel | KeyKind::Limited => {
-                let lock = self.locks.named(zone, part.key.as_bytes());
+                let lock = self.locks.find(zone, part.key.as_bytes());
                 let wanted = lock.map(|lock| WantedLock::new(lock, part.mode));
                 let by = self.blockers(queue_key, None, wanted.into_iter());
                 Refusal::Held { by }
@@ -262,17 +266,17 @@ impl Machine {
     }
 
     /// The locks that an indirect claim gets or waits for. Each gets a record if it has none.
-    pub(in crate::machine) fn records_for(
+    pub(in crate::machine) fn ensure_lock_records(
         &mut self,
         zone: ZoneId,
         parts: &[Part],
     ) -> Vec<WantedLock> {
         let wanted = parts.iter().map(|part| {
-            let found = self.locks.named(zone, part.key.as_bytes());
+            let found = self.locks.find(zone, part.key.as_bytes());
             if found.is_none() && part.mode == Mode::Exclusive {
                 self.workers.insert(zone, part.key.as_bytes());
             }
-            let lock = self.lock_for(zone, found, part);
+            let lock = self.ensure_lock(zone, found, part);
             if let Mode::Permits { capacity, .. } = part.mode
                 && found.is_some()
                 && is_counter(part.key.as_bytes())
@@ -290,40 +294,41 @@ impl Machine {
         (ticket, asked): (&Ticket, &LockSet),
         search: &mut ChannelSearch,
     ) -> Result<ResolvedLocks, Refusal> {
-        let stands = self.wanted_by(ticket).next();
+        let stands = self.wanted_locks(ticket).next();
         let stands = stands.map(|wanted| &*self.locks.at(wanted.lock).key);
-        self.resolve((ticket.zone, asked), (ticket.queue_key(), stands), search)
+        self.resolve_indirect((ticket.zone, asked), (ticket.queue_key(), stands), search)
     }
 
     /// The locks of an indirect claim that is first in its queue. `None` if that is left to a later entry.
-    fn resolve_first(
+    fn resolve_queue_head(
         &mut self,
         queue: Ref<WaitQueue>,
         (at, asked): (Ref<Ticket>, &LockSet),
     ) -> Option<Result<ResolvedLocks, Refusal>> {
         // An unfinished search uses none of the entry's keys, which are also for what is due.
-        let may_resume = asked.is_for_item() && self.remembers_searches();
+        let may_resume = asked.is_for_item() && self.has_search_cache();
         let is_left = if may_resume {
             self.queues.at(queue).in_work
         } else {
             // Each command may serve one claim, but not each may search a whole queue.
-            let may_search = !asked.is_for_item() || self.budget.may_pass_channels();
-            !self.has_room_for(at, false) || !may_search
+            let may_search = !asked.is_for_item() || self.budget.can_skip_channels();
+            !self.try_spend_on_ticket(at, false) || !may_search
         };
         if is_left {
-            self.defer(queue);
+            self.defer_queue(queue);
             return None;
         }
         let zone = self.tickets.at(at).zone;
-        let (resolved, passed) = self.searching((zone, &asked.last().key), |machine, search| {
-            machine.resolve_ticket((machine.tickets.at(at), asked), search)
-        });
+        let (resolved, passed) = self
+            .run_channel_search((zone, &asked.last().key), |machine, search| {
+                machine.resolve_ticket((machine.tickets.at(at), asked), search)
+            });
         self.budget.spend_channels(passed);
         if matches!(resolved, Err(Refusal::Outdated)) {
-            self.postpone(zone, queue);
+            self.postpone_queue(zone, queue);
             None
-        } else if may_resume && !self.has_room_for(at, false) {
-            self.defer(queue);
+        } else if may_resume && !self.try_spend_on_ticket(at, false) {
+            self.defer_queue(queue);
             None
         } else {
             Some(resolved)
@@ -331,7 +336,7 @@ impl Machine {
     }
 
     /// Serves an indirect claim that is first in its queue, or moves it to the queue of another lock.
-    /// [`Self::wake`] calls this, and the locks are marked for it.
+    /// [`Self::serve_marked_locks`] calls this, and the locks are marked for it.
     pub(in crate::machine) fn serve_indirect(
         &mut self,
         queue: Ref<WaitQueue>,
@@ -340,54 +345,56 @@ impl Machine {
     ) {
         let (zone, turn) = (self.tickets.at(at).zone, self.tickets.at(at).queue_key());
         let lock = self.queues.at(queue).lock;
-        self.serve_or_move(queue, (at, asked), events);
+        self.serve_or_requeue(queue, (at, asked), events);
         // The next claim goes before the marked workers, which would skip the channels of its counter.
-        let has_workers = self.remembers_searches() && self.workers.count_in(zone) > 0;
-        if has_workers && !asked.is_for_item() && self.first_turn_at(lock) != Some(turn) {
+        let has_workers = self.has_search_cache() && self.workers.count_in(zone) > 0;
+        if has_workers && !asked.is_for_item() && self.first_queue_key_at(lock) != Some(turn) {
             self.woken.push_front(lock);
         }
     }
 
-    fn serve_or_move(
+    fn serve_or_requeue(
         &mut self,
         queue: Ref<WaitQueue>,
         (at, asked): (Ref<Ticket>, &LockSet),
         events: &mut Vec<Event>,
     ) {
         let (zone, queue_key) = (self.tickets.at(at).zone, self.tickets.at(at).queue_key());
-        let Some(resolved) = self.resolve_first(queue, (at, asked)) else {
+        let Some(resolved) = self.resolve_queue_head(queue, (at, asked)) else {
             return;
         };
         let (parts, turn) = match resolved {
             Ok(ResolvedLocks::Free { parts, turn }) => (parts, turn),
-            Ok(ResolvedLocks::Blocked(part)) => return self.wait_only_for(at, &[part]),
-            Err(refusal) => return self.end_ticket(at, refusal, events),
+            Ok(ResolvedLocks::Blocked(part)) => return self.requeue_at_locks(at, &[part]),
+            Err(refusal) => return self.refuse_ticket(at, refusal, events),
         };
         if self.shared.access(zone) == Access::Frozen {
-            return self.end_ticket(at, Refusal::ZoneClosed, events);
+            return self.refuse_ticket(at, Refusal::ZoneClosed, events);
         }
-        match self.earlier_worker((zone, queue_key), &parts) {
+        match self.find_earlier_worker((zone, queue_key), &parts) {
             Ok(Some(workers)) => {
                 self.woken.push_front(self.queues.at(queue).lock);
                 return self.woken.push_front(workers);
             }
             Ok(None) => {}
-            Err(SearchUnfinished) => return self.postpone(zone, queue),
+            Err(SearchUnfinished) => return self.postpone_queue(zone, queue),
         }
         // The claim counts as one lock already.
-        let exceeded = (parts.len() > 1).then(|| self.exceeded(zone, parts.len() - 1, true));
+        let exceeded =
+            (parts.len() > 1).then(|| self.exceeded_zone_limit(zone, parts.len() - 1, true));
         if let Some(what) = exceeded.flatten() {
-            return self.end_ticket(at, Refusal::Quota { what }, events);
+            return self.refuse_ticket(at, Refusal::Quota { what }, events);
         }
-        let needs_no_offer = self.needs_no_offer(at);
-        if needs_no_offer || self.is_there(at, events) {
-            self.spend(parts.len() - 1);
-            turn.iter().for_each(|it| self.items.pass(zone, it));
-            self.wait_only_for(at, &parts);
+        let needs_no_offer = self.can_skip_offer(at);
+        if needs_no_offer || self.pass_over_unless_present(at, events) {
+            self.spend_key_budget(parts.len() - 1);
+            turn.iter()
+                .for_each(|it| self.items.advance_round_robin(zone, it));
+            self.requeue_at_locks(at, &parts);
             if needs_no_offer {
                 self.grant_ticket(at, events);
             } else {
-                self.offer(at);
+                self.offer_locks(at);
                 let ticket = self.tickets.at(at).id;
                 events.push(Event::Offered { ticket });
             }
@@ -395,60 +402,71 @@ impl Machine {
     }
 
     /// Lets an indirect claim without an offer wait for these locks instead of its present ones. The
-    /// caller must then call [`Self::wake`].
-    fn wait_only_for(&mut self, at: Ref<Ticket>, parts: &[Part]) {
+    /// caller must then call [`Self::serve_marked_locks`].
+    fn requeue_at_locks(&mut self, at: Ref<Ticket>, parts: &[Part]) {
         let ticket = self.tickets.at(at);
         let zone = ticket.zone;
-        let present = self.wanted_by(ticket);
+        let present = self.wanted_locks(ticket);
         let present = present.map(|wanted| &*self.locks.at(wanted.lock).key);
         if present.eq(parts.iter().map(|part| part.key.as_bytes())) {
-            return drop(self.records_for(zone, parts));
+            return drop(self.ensure_lock_records(zone, parts));
         }
         let mut next: Option<Ref<QueueEntry>> = ticket.entries;
         while let Some(entry) = next {
-            next = self.give_up(entry, false, zone);
+            next = self.remove_queue_entry(entry, false, zone);
         }
-        for wanted in self.records_for(zone, parts).into_iter().rev() {
-            next = Some(self.stand(at, wanted, next));
+        for wanted in self.ensure_lock_records(zone, parts).into_iter().rev() {
+            next = Some(self.add_queue_entry(at, wanted, next));
         }
-        self.tickets.change(at, |ticket| ticket.entries = next);
+        self.tickets.update(at, |ticket| ticket.entries = next);
     }
 
     /// Lets a claim without an offer wait at its counter of a limit, unless it is about to be refused. The
-    /// caller must then call [`Self::wake`].
-    pub(in crate::machine) fn wait_for_limit(&mut self, at: Ref<Ticket>, limit: &Limit) {
-        let own = self.tickets.at(at).asked().and_then(LockSet::indirect);
+    /// caller must then call [`Self::serve_marked_locks`].
+    pub(in crate::machine) fn requeue_at_limit(&mut self, at: Ref<Ticket>, limit: &Limit) {
+        let own = self
+            .tickets
+            .at(at)
+            .requested_locks()
+            .and_then(LockSet::indirect);
         let counter = own.and_then(|own| {
             let n = own.key.permits().filter(|n| *n <= limit.capacity())?;
-            let counters = self.counters(limit.zone, own.key.as_bytes(), n).ok()?;
-            let is_of_limit = |it: &Part| text_in(it.key.as_bytes(), LIMIT_NAME) == &*limit.name;
+            let counters = self
+                .applicable_counters(limit.zone, own.key.as_bytes(), n)
+                .ok()?;
+            let is_of_limit =
+                |it: &Part| reserved_text(it.key.as_bytes(), LIMIT_NAME) == &*limit.name;
             counters.into_iter().find(is_of_limit)
         });
         let Some(counter) = counter else {
-            return self.wait_for_own_pairs(at);
+            return self.requeue_at_claimed_pairs(at);
         };
-        self.wait_only_for(at, core::slice::from_ref(&counter));
-        let lock = self.locks.named(limit.zone, counter.key.as_bytes());
+        self.requeue_at_locks(at, core::slice::from_ref(&counter));
+        let lock = self.locks.find(limit.zone, counter.key.as_bytes());
         self.woken.extend(lock);
     }
 
     /// Takes an indirect claim without an offer out of its queues. It waits for its own pairs, where it
     /// holds back no other claim, until its locks are found again. The caller must then call
-    /// [`Self::wake`].
-    pub(in crate::machine) fn wait_for_own_pairs(&mut self, at: Ref<Ticket>) {
+    /// [`Self::serve_marked_locks`].
+    pub(in crate::machine) fn requeue_at_claimed_pairs(&mut self, at: Ref<Ticket>) {
         let ticket = self.tickets.at(at);
-        if let Some(own) = ticket.asked().and_then(LockSet::indirect).cloned() {
+        if let Some(own) = ticket
+            .requested_locks()
+            .and_then(LockSet::indirect)
+            .cloned()
+        {
             let zone = ticket.zone;
-            self.wait_only_for(at, core::slice::from_ref(&own));
-            let lock = self.locks.named(zone, own.key.as_bytes());
+            self.requeue_at_locks(at, core::slice::from_ref(&own));
+            let lock = self.locks.find(zone, own.key.as_bytes());
             self.woken.extend(lock);
         }
     }
 }
 
 /// The locks of a grant that its client is told of.
-fn visible(parts: Vec<Part>) -> LockSet {
-    LockSet::sorted(
+fn client_visible_locks(parts: Vec<Part>) -> LockSet {
+    LockSet::from_sorted(
         parts
             .into_iter()
             .filter(|it| !is_counter(it.key.as_bytes())),

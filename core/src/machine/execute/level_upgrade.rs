@@ -53,7 +53,7 @@ impl Machine {
     /// The level that a server's superblock must have.
     pub(crate) fn level_to_store(&self) -> Option<Level> {
         let level = self.upgrade.requested.max(Some(self.level()));
-        level.filter(|level| level.is_stored())
+        level.filter(|level| level.needs_storing())
     }
 
     /// Whether this start of `node` has reported the level that it knows.
@@ -82,7 +82,7 @@ impl Machine {
         let level = next.get();
         if next <= self.level {
             None
-        } else if !next.is_stored() || members.all(|it| self.has_stored_level(it.node, next)) {
+        } else if !next.needs_storing() || members.all(|it| self.has_stored_level(it.node, next)) {
             Some(LevelNotice::Rise { level })
         } else {
             (self.upgrade.requested < Some(next)).then_some(LevelNotice::Store { level })
@@ -109,10 +109,10 @@ impl Machine {
     fn raise_level(&mut self, number: u16) {
         match Level::new(number) {
             Some(level) => {
-                let had_groups = self.remembers_searches();
+                let had_groups = self.has_search_cache();
                 self.level = self.level.max(level);
-                self.regroup_work();
-                if !had_groups && self.remembers_searches() {
+                self.regroup_deferred_work();
+                if !had_groups && self.has_search_cache() {
                     self.defer_all_workers();
                 }
             }

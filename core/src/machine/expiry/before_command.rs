@@ -26,12 +26,12 @@ use alloc::vec::Vec;
 
 /// How many live holders are skipped in search of expired ones, before a command is judged by the
 /// lock.
-const LIVING_PASSED_MAX: usize = 64;
+const LIVE_SKIPPED_MAX: usize = 64;
 
 impl Operation {
     /// Whether the command may need a long search: for a deadlock because it waits, for a channel, or
     /// for the claims that a change of limits concerns.
-    fn may_search(&self) -> bool {
+    fn needs_search(&self) -> bool {
         matches!(
             self,
             Self::Acquire(Acquire { wait_ms: 1.., .. })
@@ -42,7 +42,7 @@ impl Operation {
     }
 
     /// The locks whose holders and waiting claims decide the command.
-    fn judged_by(&self) -> Vec<&Key> {
+    fn deciding_keys(&self) -> Vec<&Key> {
         if let Self::Acquire(Acquire { parts, .. }) | Self::Convert(Convert { parts, .. }) = self {
             parts.iter().map(|part| &part.key).collect()
         } else if let Self::Transfer { key, .. }
@@ -59,7 +59,7 @@ impl Operation {
 impl Machine {
     /// Brings the locks of a command up to date. Refuses the command if it would fail, and the
     /// reason may be expired holders, claims or sessions that this entry could not remove any more.
-    pub(in crate::machine) fn make_way(
+    pub(in crate::machine) fn expire_before_command(
         &mut self,
         command: &Command,
         events: &mut Vec<Event>,
@@ -67,29 +67,34 @@ impl Machine {
         if self.level < Level::IN_TIME {
             return Ok(());
         }
-        if !self.budget.may_search() && command.operation.may_search() {
+        if !self.budget.can_search() && command.operation.needs_search() {
             return Err(Refusal::Outdated);
         }
-        if !self.is_behind_in(command.zone) {
+        if !self.has_expiry_backlog_in(command.zone) {
             return Ok(());
         }
-        let mut keys = command.operation.judged_by();
+        let mut keys = command.operation.deciding_keys();
         let limited = keys.iter().find(|key| key.kind() == KeyKind::Limited);
-        let counters = limited.and_then(|key| self.counters(command.zone, key.as_bytes(), 1).ok());
+        let counters = limited.and_then(|key| {
+            self.applicable_counters(command.zone, key.as_bytes(), 1)
+                .ok()
+        });
         keys.extend(counters.iter().flatten().map(|counter| &counter.key));
         for key in &keys {
-            if let Some(lock) = self.locks.named(command.zone, key.as_bytes())
-                && self.is_behind_in(command.zone)
+            if let Some(lock) = self.locks.find(command.zone, key.as_bytes())
+                && self.has_expiry_backlog_in(command.zone)
             {
-                self.sweep(lock, events);
+                self.remove_expired_of_lock(lock, events);
             }
         }
         let is_kept = |key: &&Key| {
-            let lock = self.locks.named(command.zone, key.as_bytes());
-            lock.is_some_and(|at| self.is_kept_by_the_dead(self.locks.at(at)))
+            let lock = self.locks.find(command.zone, key.as_bytes());
+            lock.is_some_and(|at| self.has_expired_blocker(self.locks.at(at)))
         };
-        let is_blocked = || keys.iter().any(is_kept) && may_be_free(&self.dry_run(command));
-        if self.is_behind_in(command.zone) && (self.is_full_for(command) || is_blocked()) {
+        let is_blocked =
+            || keys.iter().any(is_kept) && is_refused_by_holders(&self.dry_run(command));
+        if self.has_expiry_backlog_in(command.zone) && (self.is_over_quota(command) || is_blocked())
+        {
             return Err(Refusal::Outdated);
         }
         Ok(())
@@ -97,7 +102,7 @@ impl Machine {
 
     /// Sets how much work one entry may do. At the first level, commands are limited only by their
     /// own bounds.
-    pub(in crate::machine) fn make_room(&mut self) {
+    pub(in crate::machine) fn reset_budget(&mut self) {
         let is_bounded = self.level >= Level::IN_TIME;
         let bounded = |most| if is_bounded { most } else { usize::MAX };
         let limits = &self.limits;
@@ -108,13 +113,13 @@ impl Machine {
         );
         if self.level >= Level::SENDER_TIME {
             let budget = self.budget;
-            self.budget = budget.at_most(EXPIRY_BATCH_MAX, ENTRY_VISITS_MAX, ENTRY_CHANNELS_MAX);
+            self.budget = budget.capped(EXPIRY_BATCH_MAX, ENTRY_VISITS_MAX, ENTRY_CHANNELS_MAX);
         }
     }
 
     /// Subtracts the visits of a deadlock search from those of the entry. `left` is what the search
     /// did not use.
-    pub(in crate::machine) const fn spend_visits(&mut self, left: usize) {
+    pub(in crate::machine) const fn spend_deadlock_visits(&mut self, left: usize) {
         let spent = self.limits.deadlock_visits.saturating_sub(left);
         self.budget.spend_visits(spent);
     }
@@ -122,81 +127,85 @@ impl Machine {
     /// Brings a lock up to date by the rules of the first level: whenever a command looks at the
     /// lock, and without a limit. Returns the lock, which may have been removed with its expired
     /// holders.
-    pub(in crate::machine) fn settle(
+    pub(in crate::machine) fn refresh_lock(
         &mut self,
         zone: ZoneId,
         key: &Key,
         events: &mut Vec<Event>,
     ) -> Option<Ref<Lock>> {
-        let lock = self.locks.named(zone, key.as_bytes())?;
-        if self.level < Level::IN_TIME && self.is_behind() {
-            self.sweep(lock, events);
+        let lock = self.locks.find(zone, key.as_bytes())?;
+        if self.level < Level::IN_TIME && self.has_expiry_backlog() {
+            self.remove_expired_of_lock(lock, events);
         }
         Some(lock)
     }
 
     /// Uses up the entry's budget for a ticket that is served or ended. Returns false if nothing is
     /// left. An `overdue` ticket that blocks a command uses a budget of its own.
-    pub(in crate::machine) fn has_room_for(&mut self, ticket: Ref<Ticket>, overdue: bool) -> bool {
-        let keys = self.keys_touched(ticket);
+    pub(in crate::machine) fn try_spend_on_ticket(
+        &mut self,
+        ticket: Ref<Ticket>,
+        overdue: bool,
+    ) -> bool {
+        let keys = self.touched_key_count(ticket);
         if overdue {
-            let has_room = self.budget.overdue() > 0;
+            let has_room = self.budget.overdue_left() > 0;
             self.budget.spend_overdue(keys);
             has_room
         } else {
             // A turn that has used its share must not take from the shares of others.
             let has_room = !self.budget.is_used_up();
-            self.budget.spend(if has_room { keys } else { 0 });
+            self.budget.spend_keys(if has_room { keys } else { 0 });
             has_room
         }
     }
 
     /// Whether something is due that the entry's budget did not cover. Only then can there be
     /// expired records.
-    pub(in crate::machine) fn is_behind(&self) -> bool {
+    pub(in crate::machine) fn has_expiry_backlog(&self) -> bool {
         let overdue = self.first_due(None).is_some_and(|due| self.is_due(due));
         overdue || !self.work.is_empty()
     }
 
     /// Whether a zone can have expired records. Before zones take turns, each is behind if one is.
-    fn is_behind_in(&self, zone: ZoneId) -> bool {
+    fn has_expiry_backlog_in(&self, zone: ZoneId) -> bool {
         if self.level < Level::SENDER_TIME {
-            return self.is_behind();
+            return self.has_expiry_backlog();
         }
         let first = self.first_due(Some(zone));
-        first.is_some_and(|due| self.is_due(due)) || self.work.has(zone)
+        first.is_some_and(|due| self.is_due(due)) || self.work.has_work_in(zone)
     }
 
     /// Removes expired holders and offers of a lock as far as the budget allows, but at least one.
     /// Then serves the claims whose turn has come. Only a limited number of live holders is
     /// searched.
-    fn sweep(&mut self, lock_at: Ref<Lock>, events: &mut Vec<Event>) {
+    fn remove_expired_of_lock(&mut self, lock_at: Ref<Lock>, events: &mut Vec<Event>) {
         self.budget.allow_one_overdue();
-        let dead = self.dead_holders(self.locks.at(lock_at));
-        let dead: Vec<Ref<Grant>> = dead.take(self.budget.overdue()).collect();
+        let dead = self.expired_holders(self.locks.at(lock_at));
+        let dead: Vec<Ref<Grant>> = dead.take(self.budget.overdue_left()).collect();
         for grant in dead {
-            if self.budget.overdue() == 0 {
+            if self.budget.overdue_left() == 0 {
                 break;
             }
-            self.budget.spend_overdue(self.grants.keys_held(grant));
-            self.lose(grant, events);
+            self.budget.spend_overdue(self.grants.key_count(grant));
+            self.lose_grant(grant, events);
         }
         if let Some(queue) = self.locks.at(lock_at).queue {
-            self.budget.allow_one();
-            self.drop_dead_offers(queue, events);
+            self.budget.allow_one_key();
+            self.drop_expired_offers(queue, events);
         }
         self.woken.push_back(lock_at);
-        self.wake(true, events);
+        self.serve_marked_locks(true, events);
     }
 
     /// The expired holders that have not been removed yet.
-    fn dead_holders(&self, lock: &Lock) -> impl Iterator<Item = Ref<Grant>> {
+    fn expired_holders(&self, lock: &Lock) -> impl Iterator<Item = Ref<Grant>> {
         let holders = self.grants.holders(lock);
-        let judged = holders.map(|(grant, hold)| (hold.grant, self.is_alive(grant)));
+        let judged = holders.map(|(grant, hold)| (hold.grant, self.is_grant_alive(grant)));
         let mut passed = 0;
         let sought = judged.take_while(move |(_, is_alive)| {
             passed += usize::from(*is_alive);
-            passed <= LIVING_PASSED_MAX
+            passed <= LIVE_SKIPPED_MAX
         });
         let dead = sought.filter(|(_, is_alive)| !is_alive);
         dead.map(|(grant, _)| grant)
@@ -204,19 +213,19 @@ impl Machine {
 
     /// Whether the lock still has an expired holder, an expired offer, or an expired claim that is
     /// next.
-    fn is_kept_by_the_dead(&self, lock: &Lock) -> bool {
-        let queue = self.queues.of(lock);
+    fn has_expired_blocker(&self, lock: &Lock) -> bool {
+        let queue = self.queues.for_lock(lock);
         let first = queue.and_then(|queue| self.queues.first(queue));
-        let next = queue.and_then(|queue| self.queues.front(queue));
+        let next = queue.and_then(|queue| self.queues.next_to_serve(queue));
         let mut waiting = first.into_iter().chain(next);
         let is_dead = |at| !self.is_ticket_alive(self.ticket_at(at));
-        self.dead_holders(lock).next().is_some() || waiting.any(is_dead)
+        self.expired_holders(lock).next().is_some() || waiting.any(is_dead)
     }
 }
 
 /// Whether a command is refused because of what holds its locks. A command that would wait is not
 /// meant: it gets its position as things are.
-const fn may_be_free(outcome: &DryRun) -> bool {
+const fn is_refused_by_holders(outcome: &DryRun) -> bool {
     match outcome {
         DryRun::Fail(refusal) => matches!(
             refusal,

@@ -36,12 +36,7 @@ impl WorkBudget {
     }
 
     /// The same budget with at most so many overdue keys, visits and channels.
-    pub(in crate::machine) fn at_most(
-        self,
-        overdue: usize,
-        visits: usize,
-        channels: usize,
-    ) -> Self {
+    pub(in crate::machine) fn capped(self, overdue: usize, visits: usize, channels: usize) -> Self {
         Self {
             overdue: self.overdue.min(overdue),
             visits: self.visits.min(visits),
@@ -55,7 +50,7 @@ impl WorkBudget {
     }
 
     /// An equal part of what is left for each of `turns`, rounded up.
-    pub(in crate::machine) const fn share(self, turns: usize) -> BudgetShare {
+    pub(in crate::machine) const fn share_per_turn(self, turns: usize) -> BudgetShare {
         BudgetShare {
             keys: self.keys.div_ceil(turns),
             channels: self.channels.div_ceil(turns),
@@ -76,11 +71,11 @@ impl WorkBudget {
         self.keys == 0 || matches!(self.turn, Some(BudgetShare { keys: 0, .. }))
     }
 
-    pub(in crate::machine) const fn may_search(self) -> bool {
+    pub(in crate::machine) const fn can_search(self) -> bool {
         self.visits > 0
     }
 
-    pub(in crate::machine) const fn may_pass_channels(self) -> bool {
+    pub(in crate::machine) const fn can_skip_channels(self) -> bool {
         match self.turn {
             Some(share) => share.channels > 0,
             None => self.channels > 0,
@@ -88,12 +83,12 @@ impl WorkBudget {
     }
 
     /// The number of keys of expired claims that may be removed.
-    pub(in crate::machine) const fn overdue(self) -> usize {
+    pub(in crate::machine) const fn overdue_left(self) -> usize {
         self.overdue
     }
 
     /// Lets the entry free or grant at least one key, because a command always takes effect.
-    pub(in crate::machine) fn allow_one(&mut self) {
+    pub(in crate::machine) fn allow_one_key(&mut self) {
         self.keys = self.keys.max(1);
     }
 
@@ -102,7 +97,7 @@ impl WorkBudget {
         self.overdue = self.overdue.max(1);
     }
 
-    pub(in crate::machine) const fn spend(&mut self, keys: usize) {
+    pub(in crate::machine) const fn spend_keys(&mut self, keys: usize) {
         self.keys = self.keys.saturating_sub(keys);
         if let Some(share) = &mut self.turn {
             share.keys = share.keys.saturating_sub(keys);

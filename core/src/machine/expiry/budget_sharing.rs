@@ -2,8 +2,8 @@
 
 use crate::base::ids::{Slot, ZoneId};
 use crate::base::level::Level;
-use crate::base::limits::keys_before;
-use crate::machine::{Machine, u64_of};
+use crate::base::limits::key_budget_for_commands;
+use crate::machine::{Machine, len_to_u64};
 use crate::protocol::answer::Event;
 use alloc::vec::Vec;
 
@@ -22,50 +22,50 @@ enum BudgetTurn {
 /// gives each its turn soon, without a cursor in the state.
 fn first_turn(slot: Slot, turns: usize) -> usize {
     let fraction = slot.get().wrapping_mul(GOLDEN_STEP) & u64::from(u32::MAX);
-    usize::try_from((fraction * u64_of(turns)) >> u32::BITS).unwrap_or_default()
+    usize::try_from((fraction * len_to_u64(turns)) >> u32::BITS).unwrap_or_default()
 }
 
 impl Machine {
     /// Does the work that comes before the commands of the entry in `slot`, and sets their budget.
-    pub(in crate::machine) fn work_before_commands(
+    pub(in crate::machine) fn run_work_before_commands(
         &mut self,
         slot: Slot,
         commands: usize,
         events: &mut Vec<Event>,
     ) {
-        self.make_room();
+        self.reset_budget();
         if self.level < Level::SENDER_TIME {
-            self.work_off(events);
-            self.expire(None, events);
+            self.run_deferred_work(events);
+            self.expire_due(None, events);
         } else {
             self.continue_recheck();
-            self.budget.limit_keys(keys_before(commands));
-            self.take_turns(slot, events);
+            self.budget.limit_keys(key_budget_for_commands(commands));
+            self.run_budget_turns(slot, events);
             // Otherwise the backlog of one zone would defer what the commands of all others cause.
-            self.make_room();
+            self.reset_budget();
         }
     }
 
     /// Gives equal shares to all that have work, and again with what they leave.
-    fn take_turns(&mut self, slot: Slot, events: &mut Vec<Event>) {
+    fn run_budget_turns(&mut self, slot: Slot, events: &mut Vec<Event>) {
         while !self.budget.is_used_up() {
             let mut turns: Vec<BudgetTurn> = self.zones_due().map(BudgetTurn::Expiry).collect();
-            if self.budget.may_pass_channels() {
+            if self.budget.can_skip_channels() {
                 turns.extend(self.work.zones().map(BudgetTurn::LeftOver));
             }
             if turns.is_empty() {
                 return;
             }
             let (share, first) = (
-                self.budget.share(turns.len()),
+                self.budget.share_per_turn(turns.len()),
                 first_turn(slot, turns.len()),
             );
             turns.rotate_left(first);
             for turn in turns {
                 self.budget.begin_turn(share);
                 match turn {
-                    BudgetTurn::Expiry(zone) => self.expire(Some(zone), events),
-                    BudgetTurn::LeftOver(zone) => self.work_off_in(zone, events),
+                    BudgetTurn::Expiry(zone) => self.expire_due(Some(zone), events),
+                    BudgetTurn::LeftOver(zone) => self.run_deferred_work_in(zone, events),
                 }
                 self.budget.end_turn();
             }

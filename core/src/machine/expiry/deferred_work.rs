@@ -30,7 +30,7 @@ impl DeferredWork {
         self.0.keys().copied()
     }
 
-    pub(in crate::machine) fn has(&self, zone: ZoneId) -> bool {
+    pub(in crate::machine) fn has_work_in(&self, zone: ZoneId) -> bool {
         self.0.contains_key(&zone)
     }
 
@@ -50,7 +50,7 @@ impl DeferredWork {
 
 impl Machine {
     /// Leaves work to a later turn or entry.
-    pub(in crate::machine) fn leave_over(&mut self, work: DeferredTask) {
+    pub(in crate::machine) fn defer_work(&mut self, work: DeferredTask) {
         let zone = match work {
             _ if self.level < Level::SENDER_TIME => ZoneId::default(),
             DeferredTask::Queue(at) => self.locks.at(self.queues.at(at).lock).zone,
@@ -61,28 +61,32 @@ impl Machine {
     }
 
     /// Moves the work to the lists that the level has. It keeps its order.
-    pub(in crate::machine) fn regroup_work(&mut self) {
+    pub(in crate::machine) fn regroup_deferred_work(&mut self) {
         let all = core::mem::take(&mut self.work);
-        all.iter().for_each(|work| self.leave_over(*work));
+        all.iter().for_each(|work| self.defer_work(*work));
     }
 
     /// Does the work of all lists, as far as the budget allows.
-    pub(in crate::machine) fn work_off(&mut self, events: &mut Vec<Event>) {
+    pub(in crate::machine) fn run_deferred_work(&mut self, events: &mut Vec<Event>) {
         for zone in self.work.zones().collect::<Vec<_>>() {
-            self.work_off_in(zone, events);
+            self.run_deferred_work_in(zone, events);
         }
     }
 
     /// Does the work of one list, in order. It stops when no channel may be passed: workers that
     /// can't search would be deferred again and again, and leave no room for what is due.
-    pub(in crate::machine) fn work_off_in(&mut self, zone: ZoneId, events: &mut Vec<Event>) {
+    pub(in crate::machine) fn run_deferred_work_in(
+        &mut self,
+        zone: ZoneId,
+        events: &mut Vec<Event>,
+    ) {
         while !self.budget.is_used_up()
-            && self.budget.may_pass_channels()
+            && self.budget.can_skip_channels()
             && let Some(work) = self.work.pop(zone)
         {
             match work {
-                DeferredTask::Session(session) => self.strip(session, events),
-                DeferredTask::Queue(queue) => self.resume(queue, events),
+                DeferredTask::Session(session) => self.clean_up_session(session, events),
+                DeferredTask::Queue(queue) => self.resume_postponed_queue(queue, events),
                 DeferredTask::Review(limit) => self.continue_review(limit, events),
             }
             // A queue may have nothing to serve any more, and still takes time.

@@ -5,7 +5,7 @@
 use crate::base::ids::{Fence, Version};
 use crate::base::time::ClusterTime;
 use crate::machine::store::records::{DeferredTask, RequestOutcome};
-use crate::machine::{LogPosition, Machine, u64_of};
+use crate::machine::{LogPosition, Machine, len_to_u64};
 
 mod claims;
 mod derived;
@@ -19,7 +19,7 @@ pub struct Violation(pub &'static str);
 
 pub(in crate::machine) type AuditResult = Result<(), Violation>;
 
-pub(in crate::machine) fn must(holds: bool, invariant: &'static str) -> AuditResult {
+pub(in crate::machine) fn ensure(holds: bool, invariant: &'static str) -> AuditResult {
     if holds {
         Ok(())
     } else {
@@ -37,13 +37,13 @@ impl Machine {
     /// Checks what holds after any snapshot that is accepted. That is all but one invariant: to find
     /// a worker that waits without a reason, a restore would have to search all channels for each.
     pub fn audit_restored(&self) -> Result<(), Violation> {
-        self.audit_told()?;
-        self.audit_made()
+        self.audit_stored()?;
+        self.audit_derived()
     }
 
     /// Checks what the log alone decides and a snapshot contains, since the bytes of a snapshot may
     /// state something impossible.
-    pub(in crate::machine) fn audit_told(&self) -> Result<(), Violation> {
+    pub(in crate::machine) fn audit_stored(&self) -> Result<(), Violation> {
         self.audit_locks()?;
         self.audit_grants()?;
         self.audit_sessions()?;
@@ -58,21 +58,21 @@ impl Machine {
 
     fn audit_metadata(&self) -> AuditResult {
         for (_, card) in self.metadata.iter() {
-            must(
-                card.version < LogPosition::after(self.applied).version(),
+            ensure(
+                card.version < LogPosition::first_after(self.applied).version(),
                 "what is written was written by an applied slot",
             )?;
-            must(
+            ensure(
                 card.is_blank() == (card.version == Version::default()),
                 "what is written has a version, and nothing else",
             )?;
-            must(
+            ensure(
                 !card.is_blank() || card.gate > Fence::default(),
                 "a lock without data and gate has no record for them",
             )?;
             let given = self.zones.get(&card.zone).map(|zone| zone.fence);
             let is_in_a_name = card.fence > Fence::default();
-            must(
+            ensure(
                 Some(card.fence.max(card.gate)) <= given
                     && !(is_in_a_name && card.value.is_empty()),
                 "a value is written under a fence that was given, and none else passes the gate",
@@ -83,30 +83,30 @@ impl Machine {
 
     fn audit_sessions(&self) -> AuditResult {
         for (_, session) in self.sessions.iter() {
-            must(
-                session.id < self.session_id(LogPosition::after(self.applied)),
+            ensure(
+                session.id < self.session_id(LogPosition::first_after(self.applied)),
                 "a session was made by an applied slot",
             )?;
-            for grant in self.grants_of(session) {
-                must(
+            for grant in self.session_grants(session) {
+                ensure(
                     session.zone == grant.zone,
                     "a session holds in its own zone",
                 )?;
             }
             let connections = session.connections.as_ref();
-            must(
-                connections.is_none_or(|connections| connections.end() == session.deadline),
+            ensure(
+                connections.is_none_or(|connections| connections.deadline() == session.deadline),
                 "a session lives as long as a server holds it up",
             )?;
             let numbers = session.answers.is_sorted_by(|a, b| a.seq < b.seq);
-            must(numbers, "a session's answers stand by number")?;
-            let window = u64_of(session.answers.len());
-            must(
+            ensure(numbers, "a session's answers stand by number")?;
+            let window = len_to_u64(session.answers.len());
+            ensure(
                 window <= self.limits.session_window,
                 "a session's answers are bounded",
             )?;
             let first = session.answers.first();
-            must(
+            ensure(
                 first.is_none_or(|first| first.seq > session.done_through),
                 "what a client confirmed is forgotten",
             )?;
@@ -124,7 +124,7 @@ impl Machine {
                 RequestOutcome::Released { .. } | RequestOutcome::Said(_) => false,
             };
             bound += usize::from(open_end);
-            must(
+            ensure(
                 open_end == (request.forget_at == ClusterTime::MAX),
                 "an answer is forgotten in time, but not while its grant or ticket lives",
             )?;
@@ -142,13 +142,13 @@ impl Machine {
         });
         let mut named = 0;
         for told in by_grant.chain(by_ticket) {
-            must(
+            ensure(
                 told,
                 "a grant or ticket is what its request was answered with",
             )?;
             named += 1;
         }
-        must(
+        ensure(
             bound == named,
             "a live grant's answer has no time to be forgotten",
         )
@@ -161,12 +161,12 @@ impl Machine {
             .work
             .iter()
             .filter(|it| matches!(it, DeferredTask::Session(_)));
-        must(
+        ensure(
             working.count() == over,
             "a session that is over is being worked on",
         )?;
         let queues = self.queues.iter().filter(|(_, it)| it.in_work).count();
-        must(
+        ensure(
             queues + over + self.reviews.len() == self.work.len(),
             "a line that can be served is being worked on",
         )

@@ -4,7 +4,7 @@
 //! that are first at their counter, and moves those to which a new override applies. Until it is over,
 //! new claims, later workers and further changes wait if they concern that limit.
 
-use super::{Limit, hash_of_counted, hash_of_limit};
+use super::{Limit, counter_limit_hash, limit_name_hash};
 use crate::base::ids::{TicketId, ZoneId};
 use crate::base::time::ClusterTime;
 use crate::collections::table::Ref;
@@ -12,7 +12,7 @@ use crate::machine::Machine;
 use crate::machine::store::queue_key::QueueKey;
 use crate::machine::store::records::{DeferredTask, QueueEntry};
 use crate::protocol::answer::{Event, Refusal};
-use crate::protocol::key::{LIMIT_NAME, is_counter, text_in};
+use crate::protocol::key::{LIMIT_NAME, is_counter, reserved_text};
 use crate::protocol::lock_set::{LockSet, Part};
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -34,7 +34,7 @@ pub(in crate::machine) struct LimitReview {
     pub(in crate::machine) after: QueueKey,
 }
 
-/// The unfinished reviews, by zone and [`hash_of_limit`]. Each is in the work list.
+/// The unfinished reviews, by zone and [`limit_name_hash`]. Each is in the work list.
 #[derive(Debug, Default)]
 pub(in crate::machine) struct LimitReviews(BTreeMap<(ZoneId, u64), LimitReview>);
 
@@ -53,12 +53,12 @@ impl LimitReviews {
         zone: ZoneId,
         review: LimitReview,
     ) -> Option<DeferredTask> {
-        let limit = (zone, hash_of_limit(&review.name));
+        let limit = (zone, limit_name_hash(&review.name));
         let is_new = self.0.insert(limit, review).is_none();
         is_new.then_some(DeferredTask::Review(limit))
     }
 
-    pub(in crate::machine) fn are_in(&self, zone: ZoneId) -> bool {
+    pub(in crate::machine) fn has_any_in(&self, zone: ZoneId) -> bool {
         self.0.range((zone, 0)..=(zone, u64::MAX)).next().is_some()
     }
 
@@ -68,20 +68,24 @@ impl LimitReviews {
         (zone, turn): (ZoneId, QueueKey),
         lock: &[u8],
     ) -> bool {
-        let review = || self.get((zone, hash_of_counted(lock)));
+        let review = || self.get((zone, counter_limit_hash(lock)));
         !self.0.is_empty() && is_counter(lock) && review().is_some_and(|it| it.after < turn)
     }
 
     /// Whether that holds for one of these locks.
-    pub(in crate::machine) fn delay(&self, claim: (ZoneId, QueueKey), parts: &[Part]) -> bool {
+    pub(in crate::machine) fn is_any_pending(
+        &self,
+        claim: (ZoneId, QueueKey),
+        parts: &[Part],
+    ) -> bool {
         parts
             .iter()
             .any(|it| self.is_pending(claim, it.key.as_bytes()))
     }
 
     /// Has a change proposed again if the last one of its limit is still being reviewed.
-    pub(super) fn check_none(&self, zone: ZoneId, name: &str) -> Result<(), Refusal> {
-        let review = self.get((zone, hash_of_limit(name)));
+    pub(super) fn check_none_pending(&self, zone: ZoneId, name: &str) -> Result<(), Refusal> {
+        let review = self.get((zone, limit_name_hash(name)));
         review.map_or(Ok(()), |_| Err(Refusal::Outdated))
     }
 }
@@ -89,7 +93,7 @@ impl LimitReviews {
 impl Machine {
     /// Begins the review of a change, and serves the workers of the zone.
     pub(super) fn begin_review(&mut self, zone: ZoneId, name: &str, events: &mut Vec<Event>) {
-        let after = QueueKey::of_numbers(ClusterTime::ZERO, TicketId::new(0));
+        let after = QueueKey::from_numbers(ClusterTime::ZERO, TicketId::new(0));
         let name = name.into();
         let (steps, rest) = self.review_slice(zone, LimitReview { name, after });
         // Claims yield to earlier workers, but no claim knows those at other counters.
@@ -97,9 +101,9 @@ impl Machine {
         let steps = steps + STEPS_OF_A_KEY * workers.len();
         self.budget.spend_visits(VISITS_A_STEP * steps);
         self.woken.extend(workers);
-        self.budget.allow_one();
-        self.wake(false, events);
-        rest.into_iter().for_each(|work| self.leave_over(work));
+        self.budget.allow_one_key();
+        self.serve_marked_locks(false, events);
+        rest.into_iter().for_each(|work| self.defer_work(work));
     }
 
     pub(in crate::machine) fn continue_review(
@@ -109,22 +113,22 @@ impl Machine {
     ) {
         if let Some(review) = self.reviews.0.remove(&limit) {
             let (steps, rest) = self.review_slice(limit.0, review);
-            self.wake(false, events);
-            self.spend(steps.div_ceil(STEPS_OF_A_KEY));
-            rest.into_iter().for_each(|work| self.leave_over(work));
+            self.serve_marked_locks(false, events);
+            self.spend_key_budget(steps.div_ceil(STEPS_OF_A_KEY));
+            rest.into_iter().for_each(|work| self.defer_work(work));
         }
     }
 
     /// Visits some claims. Returns the steps, and the work that is left. The caller must then call
-    /// [`Self::wake`].
+    /// [`Self::serve_marked_locks`].
     fn review_slice(
         &mut self,
         zone: ZoneId,
         mut review: LimitReview,
     ) -> (usize, Option<DeferredTask>) {
-        let limit = (zone, hash_of_limit(&review.name));
+        let limit = (zone, limit_name_hash(&review.name));
         let changed = self.rules.get(zone, &review.name);
-        let by = changed.filter(|it| it.overrides().is_some()).cloned();
+        let by = changed.filter(|it| it.overridden_name().is_some()).cloned();
         let steps_max = self.limits.expiry_batch.saturating_mul(SLICE_STEPS_A_KEY);
         let (mut steps, mut rest) = (0, None);
         while let Some((turn, entry)) = self.queues.next_at_limit(limit, review.after) {
@@ -148,15 +152,19 @@ impl Machine {
         let entry = self.queues.entry(at);
         let (claim, lock) = (entry.ticket, self.queues.at(entry.queue).lock);
         let is_overridden = |by: &&Limit| {
-            let own = self.tickets.at(claim).asked().and_then(LockSet::indirect);
-            by.overrides() == Some(text_in(&self.locks.at(lock).key, LIMIT_NAME))
+            let own = self
+                .tickets
+                .at(claim)
+                .requested_locks()
+                .and_then(LockSet::indirect);
+            by.overridden_name() == Some(reserved_text(&self.locks.at(lock).key, LIMIT_NAME))
                 && own.is_some_and(|own| by.group.applies_to(own.key.as_bytes()))
         };
         if let Some(by) = by.filter(is_overridden) {
-            self.wait_for_limit(claim, by);
+            self.requeue_at_limit(claim, by);
             return true;
         }
-        let before = self.queues.before(at);
+        let before = self.queues.previous_entry(at);
         let is_first = before.is_none_or(|it| self.ticket_at(it).offered);
         self.woken.extend(is_first.then_some(lock));
         is_first

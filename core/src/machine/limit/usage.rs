@@ -9,7 +9,9 @@ use crate::base::name_pairs::RawPair;
 use crate::collections::table::Ref;
 use crate::machine::store::records::Lock;
 use crate::machine::{Machine, ReadBudget};
-use crate::protocol::key::{KeyKind, LIMIT_NAME, PAIR_PREFIX, QUEUE_NAME, path_prefix, text_in};
+use crate::protocol::key::{
+    KeyKind, LIMIT_NAME, PAIR_PREFIX, QUEUE_NAME, path_prefix, reserved_text,
+};
 use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -45,7 +47,7 @@ struct HolderScan {
 }
 
 /// The first bytes after all keys that begin with `prefix`, whose last byte is below ff.
-fn end_of(prefix: &[u8]) -> Vec<u8> {
+fn prefix_upper_bound(prefix: &[u8]) -> Vec<u8> {
     let mut end = prefix.to_vec();
     end.last_mut().into_iter().for_each(|last| *last += 1);
     end
@@ -63,14 +65,17 @@ impl LimitUsageScan {
         let (pairs, paths) = (PAIR_PREFIX.as_bytes(), path_prefix(""));
         let mut ranges = Vec::from([(Vec::new(), pairs.to_vec())]);
         if named.is_some() {
-            ranges.push((end_of(pairs), paths.to_vec()));
-            ranges.push((end_of(&paths), end_of(QUEUE_NAME.as_bytes())));
+            ranges.push((prefix_upper_bound(pairs), paths.to_vec()));
+            ranges.push((
+                prefix_upper_bound(&paths),
+                prefix_upper_bound(QUEUE_NAME.as_bytes()),
+            ));
         } else {
-            ranges.push((end_of(pairs), LIMIT_NAME.into()));
+            ranges.push((prefix_upper_bound(pairs), LIMIT_NAME.into()));
             ranges.extend(views.iter().map(|view| {
                 let mut prefix = Vec::new();
-                RawPair::text(LIMIT_NAME, view.name.as_bytes()).write(&mut prefix);
-                let end = end_of(&prefix);
+                RawPair::from_text(LIMIT_NAME, view.name.as_bytes()).encode(&mut prefix);
+                let end = prefix_upper_bound(&prefix);
                 (prefix, end)
             }));
         }
@@ -96,18 +101,19 @@ impl LimitUsageScan {
         let named = self.named.as_ref();
         let named = named.and_then(|name| machine.rules.get(self.zone, name));
         while let Some((from, end)) = self.ranges.pop() {
-            budget.count_record();
+            budget.charge_record();
             let from = from.as_ref().map(Vec::as_slice);
-            for (at, lock) in machine.locks.listed(self.zone, from) {
+            for (at, lock) in machine.locks.iter_from(self.zone, from) {
                 if *lock.key >= *end {
                     break;
                 }
-                budget.count_record();
-                budget.count_passes(&lock.key, 2);
+                budget.charge_record();
+                budget.charge_passes(&lock.key, 2);
                 match (KeyKind::of(&lock.key), named) {
                     (KeyKind::Counter, _) => {
-                        let view = self.view_mut(text_in(&lock.key, LIMIT_NAME));
-                        view.into_iter().for_each(|view| machine.add_use(view, at));
+                        let view = self.view_mut(reserved_text(&lock.key, LIMIT_NAME));
+                        view.into_iter()
+                            .for_each(|view| machine.add_counter_usage(view, at));
                     }
                     (KeyKind::Limited | KeyKind::Channel, Some(limit)) => {
                         let own = self.unfinished.take().filter(|(key, _)| **key == *lock.key);
@@ -154,16 +160,16 @@ impl HolderScan {
         if !limit.group.applies_to(&pairs.key) {
             return Poll::Ready(());
         }
-        budget.count_passes(&pairs.key, APPLYING_PASSES);
-        let applying = machine.rules.applying(limit.zone, &pairs.key);
+        budget.charge_passes(&pairs.key, APPLYING_PASSES);
+        let applying = machine.rules.find_applicable(limit.zone, &pairs.key);
         let mut counting = applying.iter().flatten().filter(|it| !it.is_replaced);
         let Some(own) = counting.find(|it| it.limit.name == limit.name) else {
             return Poll::Ready(());
         };
-        let counter = machine.locks.named(limit.zone, own.counter.as_bytes());
+        let counter = machine.locks.find(limit.zone, own.counter.as_bytes());
         for (grant, hold) in grants.holders_after((at, pairs), self.visited) {
-            budget.count_record();
-            if grant.fence > self.counted && machine.is_alive(grant) && !grant.is_lost() {
+            budget.charge_record();
+            if grant.fence > self.counted && machine.is_grant_alive(grant) && !grant.is_lost() {
                 let permits = counter.and_then(|lock| grants.packed_mode_of(hold.grant, lock));
                 self.uncounted += u64::from(permits.is_none());
             }

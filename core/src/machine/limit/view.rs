@@ -39,7 +39,7 @@ pub struct LimitView {
 impl LimitView {
     /// The key after which the next page of a list begins.
     pub fn cursor(&self) -> Key {
-        Key::counter(&self.name, self.group.raw())
+        Key::for_counter(&self.name, self.group.raw_pairs())
     }
 
     /// A limit whose use is not counted yet.
@@ -64,7 +64,7 @@ impl Machine {
         zone: ZoneId,
         from: Bound<&str>,
     ) -> impl Iterator<Item = &'a Limit> + use<'a> {
-        self.rules.listed(zone, from).map(|(_, limit)| limit)
+        self.rules.iter_from(zone, from).map(|(_, limit)| limit)
     }
 
     /// The limit or override with this name.
@@ -73,16 +73,24 @@ impl Machine {
     }
 
     /// The limits that apply to a claim with these pairs, each before its overrides.
-    pub(crate) fn limits_of(&self, zone: ZoneId, pairs: &Key) -> Result<Vec<LimitView>, Refusal> {
-        let applying = self.rules.applying(zone, pairs.as_bytes())?.into_iter();
+    pub(crate) fn applicable_limit_views(
+        &self,
+        zone: ZoneId,
+        pairs: &Key,
+    ) -> Result<Vec<LimitView>, Refusal> {
+        let applying = self
+            .rules
+            .find_applicable(zone, pairs.as_bytes())?
+            .into_iter();
         let views = applying.map(|it| {
             let mut view = LimitView::unused(it.limit);
             view.is_replaced = it.is_replaced;
-            if let Some(at) = self.locks.named(zone, it.counter.as_bytes()) {
-                self.add_use(&mut view, at);
+            if let Some(at) = self.locks.find(zone, it.counter.as_bytes()) {
+                self.add_counter_usage(&mut view, at);
                 let holders = self.grants.holders(self.locks.at(at));
-                let holders = holders.filter(|(grant, _)| self.is_alive(grant));
-                let shown = holders.map(|(grant, hold)| self.blocker(grant, hold, self.stamp));
+                let holders = holders.filter(|(grant, _)| self.is_grant_alive(grant));
+                let shown =
+                    holders.map(|(grant, hold)| self.hold_as_blocker(grant, hold, self.stamp));
                 view.holders = shown.take(HOLDERS_SHOWN_MAX / 4).collect();
             }
             view
@@ -90,7 +98,7 @@ impl Machine {
         Ok(views.collect())
     }
 
-    pub(super) fn add_use(&self, view: &mut LimitView, counter: Ref<Lock>) {
+    pub(super) fn add_counter_usage(&self, view: &mut LimitView, counter: Ref<Lock>) {
         view.used += self.locks.permits_taken(counter);
         view.waiting += u64::from(self.queue_len(self.locks.at(counter)));
     }

@@ -24,7 +24,7 @@ use alloc::vec::Vec;
 use core::mem::take;
 
 impl Ticket {
-    fn want_any(&mut self, wants: bool) {
+    fn set_wants_any(&mut self, wants: bool) {
         if let TicketAction::Take(options) = &mut self.action {
             options.any = wants;
         }
@@ -35,7 +35,7 @@ impl Machine {
     /// A claim for any of several locks, without those whose taints it does not tolerate, and those
     /// for which its user has too many locks. If only one lock is left, it becomes a normal claim,
     /// which can be part of a deadlock. Other claims are returned unchanged.
-    pub(in crate::machine) fn choice_of<'a>(
+    pub(in crate::machine) fn narrow_any_of_claim<'a>(
         &self,
         (zone, user): (ZoneId, &[u8]),
         acquire: &'a Acquire,
@@ -43,7 +43,7 @@ impl Machine {
         let Some(from) = acquire.any else {
             return Ok(Cow::Borrowed(acquire));
         };
-        let allowance = self.allowance(zone, user);
+        let allowance = self.user_allowance(zone, user);
         let check = |parts: &LockSet| {
             self.check_taints(zone, parts, &acquire.tolerates)?;
             allowance.as_ref().map_or(Ok(()), |of| of.check(parts, 1))
@@ -66,7 +66,7 @@ impl Machine {
     }
 
     /// The first lock that a claim for any can get at once, in its own order.
-    pub(in crate::machine) fn first_free(
+    pub(in crate::machine) fn first_free_lock(
         &self,
         queue_key: QueueKey,
         acquire: &Acquire,
@@ -76,33 +76,33 @@ impl Machine {
         let parts: Vec<(&Part, &Option<Ref<Lock>>)> = acquire.parts.iter().zip(found).collect();
         let mut round = parts.iter().cycle().skip(from % count).take(count);
         let free = round.find(|(part, lock)| {
-            lock.is_none_or(|lock| self.is_first(queue_key, WantedLock::new(lock, part.mode)))
+            lock.is_none_or(|lock| self.can_take_now(queue_key, WantedLock::new(lock, part.mode)))
         });
         free.map(|(part, _)| LockSet::one(part.key.clone(), part.mode))
     }
 
     /// Lets a claim for any leave all queues except that of the first lock that it can get.
-    pub(in crate::machine) fn choose(&mut self, at: Ref<Ticket>) {
+    pub(in crate::machine) fn choose_first_free_lock(&mut self, at: Ref<Ticket>) {
         let ticket = self.tickets.at(at);
         if ticket.wants_any() {
             let queue_key = ticket.queue_key();
-            let is_free = |wanted: &WantedLock| self.is_first(queue_key, *wanted);
-            let Some(free) = self.wanted_by(ticket).find(is_free) else {
+            let is_free = |wanted: &WantedLock| self.can_take_now(queue_key, *wanted);
+            let Some(free) = self.wanted_locks(ticket).find(is_free) else {
                 panic!("a claim for any is served when one of its locks is free");
             };
-            self.settle_for(at, free.lock);
+            self.narrow_to_lock(at, free.lock);
         }
     }
 
     /// Lets a claim for any wait for one of its locks only. The caller must then call
-    /// [`Self::wake`].
-    pub(in crate::machine) fn settle_for(&mut self, at: Ref<Ticket>, lock: Ref<Lock>) {
-        self.note_entries(at, LockEventKind::Left, |other| other != lock);
+    /// [`Self::serve_marked_locks`].
+    pub(in crate::machine) fn narrow_to_lock(&mut self, at: Ref<Ticket>, lock: Ref<Lock>) {
+        self.record_ticket_event_for(at, LockEventKind::Left, |other| other != lock);
         let ticket = self.tickets.at(at);
         let zone = ticket.zone;
         let others = ticket.callers.is_some().then(|| {
             let chosen = &*self.locks.at(lock).key;
-            let parts = self.parts_wanted(ticket);
+            let parts = self.requested_lock_set(ticket);
             let others = parts.iter().filter(|part| part.key.as_bytes() != chosen);
             others.cloned().collect()
         });
@@ -112,35 +112,36 @@ impl Machine {
             entries.map(|(at, entry)| (at, is_of(entry))).collect();
         for (entry, is_kept) in entries {
             if is_kept {
-                self.queues.link(entry, None);
+                self.queues.set_next_of_claim(entry, None);
                 self.tickets
-                    .change(at, |ticket| ticket.entries = Some(entry));
+                    .update(at, |ticket| ticket.entries = Some(entry));
             } else {
-                self.give_up(entry, false, zone);
+                self.remove_queue_entry(entry, false, zone);
             }
         }
-        self.tickets.change(at, |ticket| ticket.want_any(false));
-        if let Some(callers) = self.tickets.callers_mut(at) {
+        self.tickets
+            .update(at, |ticket| ticket.set_wants_any(false));
+        if let Some(callers) = self.tickets.presence_mut(at) {
             callers.others = others.unwrap_or_default();
         }
     }
 
     /// Returns a claim for any to the queues of its other locks, because the offer of one was not
     /// answered. It skips locks that are shared in another way by then, and those for which the
-    /// zone has no room. The caller must then call [`Self::wake`].
-    pub(in crate::machine) fn wait_for_others(&mut self, at: Ref<Ticket>) {
+    /// zone has no room. The caller must then call [`Self::serve_marked_locks`].
+    pub(in crate::machine) fn rejoin_other_queues(&mut self, at: Ref<Ticket>) {
         let zone = self.tickets.at(at).zone;
-        let callers = self.tickets.callers_mut(at).as_mut();
+        let callers = self.tickets.presence_mut(at).as_mut();
         let others = callers.map_or_else(Vec::new, |callers| take(&mut callers.others));
         let before = self.queues.entries_of(self.tickets.at(at));
         let mut entries: Vec<Ref<QueueEntry>> = before.map(|(at, _)| at).collect();
         let kept = entries.len();
         for part in others {
-            let found = self.locks.named(zone, part.key.as_bytes());
+            let found = self.locks.find(zone, part.key.as_bytes());
             let is_open = found.is_none_or(|lock| self.check_sharing(lock, part.mode).is_ok());
-            if is_open && self.exceeded(zone, 1, false).is_none() {
-                let lock = self.lock_for(zone, found, &part);
-                entries.push(self.stand(at, WantedLock::new(lock, part.mode), None));
+            if is_open && self.exceeded_zone_limit(zone, 1, false).is_none() {
+                let lock = self.ensure_lock(zone, found, &part);
+                entries.push(self.add_queue_entry(at, WantedLock::new(lock, part.mode), None));
             }
         }
         if entries.len() == kept {
@@ -153,14 +154,14 @@ impl Machine {
         entries.sort_by(|one, other| key(one).cmp(key(other)));
         let mut next = None;
         for entry in entries.into_iter().rev() {
-            self.queues.link(entry, next);
+            self.queues.set_next_of_claim(entry, next);
             next = Some(entry);
         }
-        self.tickets.change(at, |ticket| {
+        self.tickets.update(at, |ticket| {
             ticket.entries = next;
-            ticket.want_any(true);
+            ticket.set_wants_any(true);
         });
-        self.note_entries(at, LockEventKind::Waits, |lock| {
+        self.record_ticket_event_for(at, LockEventKind::Waits, |lock| {
             queues_again.contains(&lock)
         });
     }

@@ -16,7 +16,7 @@ use crate::base::ids::ZoneId;
 use crate::collections::table::Ref;
 use crate::config::Access;
 use crate::machine::delivery::dedup::RequestSource;
-use crate::machine::store::holder_counts::{PackedMode, compatible, covers};
+use crate::machine::store::holder_counts::{PackedMode, are_compatible, covers};
 use crate::machine::store::queue_key::QueueKey;
 use crate::machine::store::records::{
     Grant, GrantOptions, KeyedRequest, QueueEntry, RequestOutcome, Session, Ticket, TicketAction,
@@ -29,7 +29,7 @@ use crate::protocol::command::Convert;
 use alloc::vec::Vec;
 
 /// How many waiting conversions are searched for the one to show in a refusal.
-const CONVERTING_SOUGHT_MAX: usize = 64;
+const CONVERSIONS_SEARCHED_MAX: usize = 64;
 
 /// How a conversion continues.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -43,31 +43,31 @@ pub(in crate::machine) enum ConversionStep {
 
 impl Machine {
     /// Converts a grant, or queues the conversion.
-    pub(in crate::machine) fn convert(
+    pub(in crate::machine) fn convert_grant(
         &mut self,
         (origin, zone): (LogPosition, ZoneId),
         convert: &Convert,
         from: RequestSource,
         events: &mut Vec<Event>,
     ) -> Result<(Answer, Option<RequestOutcome>), Refusal> {
-        self.look(zone, &convert.parts, events);
-        self.forget_dead_conversion(zone, convert, events);
-        let queue_key = QueueKey::of_conversion(self.stamp, origin.ticket());
+        self.refresh_and_find_locks(zone, &convert.parts, events);
+        self.end_expired_conversion(zone, convert, events);
+        let queue_key = QueueKey::for_conversion(self.stamp, origin.ticket_id());
         let mut visits = self.limits.deadlock_visits;
         let judged = self.plan_conversion((zone, convert), queue_key, from.session(), &mut visits);
-        self.spend_visits(visits);
+        self.spend_deadlock_visits(visits);
         let (grant, changes, course) = judged?;
         Ok(match course {
-            ConversionStep::Less => (self.lessen(grant, &changes, events), None),
+            ConversionStep::Less => (self.downgrade_grant(grant, &changes, events), None),
             ConversionStep::More => {
-                let grant = self.replace(grant, &changes, from.request(), events);
-                let granted = self.granted(grant, self.parts_held(grant));
-                self.budget.allow_one();
-                self.wake(false, events);
+                let grant = self.upgrade_grant(grant, &changes, from.request(), events);
+                let granted = self.granted_answer(grant, self.held_lock_set(grant));
+                self.budget.allow_one_key();
+                self.serve_marked_locks(false, events);
                 granted
             }
             ConversionStep::Waits => {
-                let (ticket, action) = ((origin.ticket(), zone), TicketAction::Convert(grant));
+                let (ticket, action) = ((origin.ticket_id(), zone), TicketAction::Convert(grant));
                 self.enqueue(&changes, ticket, convert.wait_ms, action, from)
             }
         })
@@ -82,7 +82,7 @@ impl Machine {
         session: Option<Ref<Session>>,
         visits: &mut usize,
     ) -> Result<(Ref<Grant>, Vec<WantedLock>, ConversionStep), Refusal> {
-        let (grant, changes) = self.changes(zone, convert)?;
+        let (grant, changes) = self.conversion_changes(zone, convert)?;
         if changes.iter().all(WantedLock::is_covered) {
             return Ok((grant, changes, ConversionStep::Less));
         }
@@ -92,17 +92,20 @@ impl Machine {
         if self.shared.access(zone) == Access::Frozen {
             return Err(Refusal::ZoneClosed);
         }
-        if changes.iter().all(|it| self.is_first(queue_key, *it)) {
+        if changes.iter().all(|it| self.can_take_now(queue_key, *it)) {
             return Ok((grant, changes, ConversionStep::More));
         }
         if convert.wait_ms == 0 {
             let by = self.blockers(queue_key, Some(grant), changes.iter().copied());
             return Err(Refusal::Held { by });
         }
-        if let Some(by) = changes.iter().find_map(|wanted| self.waits_for_it(*wanted)) {
+        if let Some(by) = changes
+            .iter()
+            .find_map(|wanted| self.conflicting_conversion(*wanted))
+        {
             return Err(Refusal::UpgradeDeadlock { by });
         }
-        if let Some(what) = self.exceeded(zone, changes.len(), false) {
+        if let Some(what) = self.exceeded_zone_limit(zone, changes.len(), false) {
             return Err(Refusal::Quota { what });
         }
         let new_claim = NewClaim {
@@ -113,28 +116,28 @@ impl Machine {
             reentrant: false,
             converts: Some(grant),
         };
-        self.refuse_deadlock(new_claim, visits)?;
+        self.check_deadlock(new_claim, visits)?;
         Ok((grant, changes, ConversionStep::Waits))
     }
 
     /// Ends an earlier conversion of the same grant whose wait is over, so that it does not block
     /// this one.
-    fn forget_dead_conversion(&mut self, zone: ZoneId, convert: &Convert, events: &mut Vec<Event>) {
-        let grant = self.living_grant(zone, &convert.parts.first().key, convert.fence);
+    fn end_expired_conversion(&mut self, zone: ZoneId, convert: &Convert, events: &mut Vec<Event>) {
+        let grant = self.require_live_grant(zone, &convert.parts.first().key, convert.fence);
         let ticket = grant.ok().and_then(|at| self.tickets.conversion_of(at));
         if let Some(dead) = ticket.filter(|at| !self.is_ticket_alive(self.tickets.at(*at))) {
-            self.fail(dead, events);
-            self.wake(true, events);
+            self.expire_ticket(dead, events);
+            self.serve_marked_locks(true, events);
         }
     }
 
     /// The grant, and its changed locks in the order of keys.
-    fn changes(
+    fn conversion_changes(
         &self,
         zone: ZoneId,
         convert: &Convert,
     ) -> Result<(Ref<Grant>, Vec<WantedLock>), Refusal> {
-        let grant = self.living_grant(zone, &convert.parts.first().key, convert.fence)?;
+        let grant = self.require_live_grant(zone, &convert.parts.first().key, convert.fence)?;
         if self.is_being_converted(grant) {
             return Err(Refusal::Converting);
         }
@@ -144,14 +147,14 @@ impl Machine {
         }
         let mut changes = Vec::with_capacity(convert.parts.count());
         for part in convert.parts.iter() {
-            let lock = self.locks.named(zone, part.key.as_bytes());
+            let lock = self.locks.find(zone, part.key.as_bytes());
             let lock = lock.ok_or(Refusal::NotHeld)?;
             let old = self.grants.packed_mode_of(grant, lock);
             let old = old.ok_or(Refusal::NotHeld)?;
             self.check_sharing(lock, part.mode)?;
             changes.push(WantedLock {
                 lock,
-                packed_mode: PackedMode::of(part.mode),
+                packed_mode: PackedMode::from_mode(part.mode),
                 old: Some(old),
             });
         }
@@ -165,7 +168,7 @@ impl Machine {
     }
 
     /// Reduces a grant in place, and serves the claims that fit then.
-    fn lessen(
+    fn downgrade_grant(
         &mut self,
         at: Ref<Grant>,
         changes: &[WantedLock],
@@ -183,16 +186,16 @@ impl Machine {
                 self.woken.push_back(lock);
             }
         }
-        self.note_some(at, LockEventKind::Converted, None, is_changed);
-        self.budget.allow_one();
-        self.wake(false, events);
+        self.record_grant_event_for(at, LockEventKind::Converted, None, is_changed);
+        self.budget.allow_one_key();
+        self.serve_marked_locks(false, events);
         let fence = self.grants.at(at).fence;
         Answer::Converted { fence }
     }
 
     /// Ends a grant and makes a new one that has more, for the rest of the old one's life. The
-    /// caller must then call [`Self::wake`].
-    pub(in crate::machine) fn replace(
+    /// caller must then call [`Self::serve_marked_locks`].
+    pub(in crate::machine) fn upgrade_grant(
         &mut self,
         old: Ref<Grant>,
         changes: &[WantedLock],
@@ -225,41 +228,41 @@ impl Machine {
             told: Vec::new(), // it was told of the old grant
             is_reserved: true,
         };
-        self.note_grant(old, LockEventKind::Replaced, None);
-        self.end(old, events);
-        self.grant(&wanted, terms)
+        self.record_grant_event(old, LockEventKind::Replaced, None);
+        self.end_grant(old, events);
+        self.create_grant(&wanted, terms)
     }
 
     /// The waiting conversion that needs what this new one holds. The new one would have to wait
     /// behind it and keep that.
-    fn waits_for_it(&self, wanted: WantedLock) -> Option<Vec<Blocker>> {
+    fn conflicting_conversion(&self, wanted: WantedLock) -> Option<Vec<Blocker>> {
         let (lock, old) = (self.locks.at(wanted.lock), wanted.old?);
         let queue = self.queues.at(lock.queue?);
-        let front = self.queues.entry(self.front_converting(queue)?);
+        let front = self.queues.entry(self.first_waiting_conversion(queue)?);
         if let Some(n) = old.permits() {
-            let is_stuck = self.is_stuck(front, n.into());
-            return is_stuck.then(|| self.converter(front));
+            let is_stuck = self.is_conversion_stuck(front, n.into());
+            return is_stuck.then(|| self.converter_as_blockers(front));
         }
-        if !queue.conversions.waits_for(old) {
+        if !queue.conversions.is_waiting_for(old) {
             return None;
         }
-        let waits = self.entries_from(self.front_converting(queue));
-        let waits = waits.take(CONVERTING_SOUGHT_MAX).map(|(_, entry)| entry);
+        let waits = self.entries_from(self.first_waiting_conversion(queue));
+        let waits = waits.take(CONVERSIONS_SEARCHED_MAX).map(|(_, entry)| entry);
         let mut waits = waits.take_while(|entry| entry.old.is_some());
-        let conflict = waits.find(|entry| !compatible(entry.packed_mode, old));
-        Some(self.converter(conflict.unwrap_or(front)))
+        let conflict = waits.find(|entry| !are_compatible(entry.packed_mode, old));
+        Some(self.converter_as_blockers(conflict.unwrap_or(front)))
     }
 
     /// The first waiting conversion in a queue, except those that are being offered their locks.
-    fn front_converting(&self, queue: &WaitQueue) -> Option<Ref<QueueEntry>> {
-        let front = self.queues.front(queue);
+    fn first_waiting_conversion(&self, queue: &WaitQueue) -> Option<Ref<QueueEntry>> {
+        let front = self.queues.next_to_serve(queue);
         front.filter(|at| self.queues.entry(*at).old.is_some())
     }
 
     /// Whether the first waiting conversion could never get its permits. It cannot if they are not
     /// free even after all holders are gone except those that convert behind it and one more with
     /// `more` permits.
-    fn is_stuck(&self, front: &QueueEntry, more: u64) -> bool {
+    fn is_conversion_stuck(&self, front: &QueueEntry, more: u64) -> bool {
         let queue = self.queues.at(front.queue);
         let capacity = self.locks.capacity(self.locks.at(queue.lock));
         let of = |packed_mode: PackedMode| packed_mode.permits().map(u64::from);
@@ -267,32 +270,39 @@ impl Machine {
             .zip(front.old.and_then(of))
             .zip(capacity);
         known.is_some_and(|((n, own), capacity)| {
-            n > own && n + queue.conversions.kept_beside(own) + more > u64::from(capacity)
+            n > own && n + queue.conversions.permits_of_others(own) + more > u64::from(capacity)
         })
     }
 
     /// The claim behind a conversion that is first in a queue but can only get its permits after
     /// that claim. This happens when it became the first, or when the lock's capacity was reduced.
     /// It names one claim, since a search for all would walk the queue.
-    pub(in crate::machine) fn stuck_in_front(&self, ticket: &Ticket) -> Option<Vec<Blocker>> {
-        ticket.converts()?;
+    pub(in crate::machine) fn stuck_conversion_blockers(
+        &self,
+        ticket: &Ticket,
+    ) -> Option<Vec<Blocker>> {
+        ticket.converted_grant()?;
         self.queues.entries_of(ticket).find_map(|(at, entry)| {
             let queue = self.queues.at(entry.queue);
-            if self.queues.front(queue) != Some(at) || !self.is_stuck(entry, 0) {
+            if self.queues.next_to_serve(queue) != Some(at) || !self.is_conversion_stuck(entry, 0) {
                 return None;
             }
-            let behind = self.queues.behind(at);
+            let behind = self.queues.next_entry(at);
             let behind = behind.map(|at| self.queues.entry(at));
             let behind = behind.filter(|entry| entry.old.is_some());
-            Some(self.converter(behind.unwrap_or(entry)))
+            Some(self.converter_as_blockers(behind.unwrap_or(entry)))
         })
     }
 
     /// A claim that converts, described by the grant that it has.
-    fn converter(&self, entry: &QueueEntry) -> Vec<Blocker> {
+    fn converter_as_blockers(&self, entry: &QueueEntry) -> Vec<Blocker> {
         let lock = self.queues.at(entry.queue).lock;
-        let held = self.tickets.at(entry.ticket).converts().zip(entry.old);
-        let shown = held.map(|(at, old)| self.shown_holder(self.grants.at(at), lock, old));
+        let held = self
+            .tickets
+            .at(entry.ticket)
+            .converted_grant()
+            .zip(entry.old);
+        let shown = held.map(|(at, old)| self.holder_as_blocker(self.grants.at(at), lock, old));
         shown.into_iter().collect()
     }
 }

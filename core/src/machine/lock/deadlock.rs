@@ -27,7 +27,7 @@ use crate::base::level::Level;
 use crate::base::limits::{CHOICES_PASSED_MAX, CYCLE_SHOWN_MAX};
 use crate::collections::table::Ref;
 use crate::machine::Machine;
-use crate::machine::store::holder_counts::compatible;
+use crate::machine::store::holder_counts::are_compatible;
 use crate::machine::store::queue_key::QueueKey;
 use crate::machine::store::queue_tree;
 use crate::machine::store::records::{Grant, QueueEntry, Session, Ticket};
@@ -69,14 +69,14 @@ struct DeadlockSearch<'a> {
 
 impl DeadlockSearch<'_> {
     /// Counts one more hold or queue entry.
-    fn visit(&mut self) -> Result<(), Refusal> {
+    fn count_visit(&mut self) -> Result<(), Refusal> {
         let left = self.visits_left.checked_sub(1);
         self.visits_left = left.ok_or(Refusal::SearchLimit)?;
         Ok(())
     }
 
     /// Adds a step to follow later, unless its target was already reached.
-    fn step(&mut self, step: SearchStep) {
+    fn push_step(&mut self, step: SearchStep) {
         let name = match step.target {
             WaitTarget::Session(at) => (true, at.raw()),
             WaitTarget::Ticket(at) => (false, at.raw()),
@@ -88,7 +88,7 @@ impl DeadlockSearch<'_> {
     }
 
     /// What the new claim wants of a lock, if it would go before this waiting claim.
-    fn passes(&self, edge: &WaitEdge) -> Option<WantedLock> {
+    fn overtaking_request(&self, edge: &WaitEdge) -> Option<WantedLock> {
         let new_claim = &self.new_claim;
         let lets_in =
             new_claim.reentrant && edge.passed.is_some() && edge.passed == new_claim.session;
@@ -146,7 +146,7 @@ struct WaitEdge {
 impl Machine {
     /// Refuses a claim that would make its session wait for itself. The number of waits that it
     /// follows is taken from `visits`.
-    pub(in crate::machine) fn refuse_deadlock(
+    pub(in crate::machine) fn check_deadlock(
         &self,
         new_claim: NewClaim<'_>,
         visits: &mut usize,
@@ -157,7 +157,7 @@ impl Machine {
         let has_anything = own.map(|at| self.sessions.at(at));
         let has_anything =
             has_anything.is_some_and(|own| own.grants.is_some() || own.tickets.is_some());
-        if !has_anything && !self.goes_before_others(&new_claim) {
+        if !has_anything && !self.overtakes_waiters(&new_claim) {
             return Ok(()); // no claim waits for it
         }
         let mut search = DeadlockSearch {
@@ -168,23 +168,23 @@ impl Machine {
             visits_left: *visits,
             choices_left: CHOICES_PASSED_MAX,
         };
-        let found = self.search(&mut search);
+        let found = self.search_cycle(&mut search);
         *visits = search.visits_left;
         found
     }
 
-    fn search(&self, search: &mut DeadlockSearch<'_>) -> Result<(), Refusal> {
+    fn search_cycle(&self, search: &mut DeadlockSearch<'_>) -> Result<(), Refusal> {
         let new_claim = search.new_claim;
         for wanted in new_claim.wanted.iter().copied() {
             let edge = WaitEdge {
                 queue_key: new_claim.queue_key,
                 wanted,
-                before: self.last_before(new_claim.queue_key, wanted),
+                before: self.last_entry_before(new_claim.queue_key, wanted),
                 passed: new_claim.session.filter(|_| new_claim.reentrant),
                 converts: new_claim.converts,
                 from: None,
             };
-            self.follow(edge, search)?;
+            self.follow_edge(edge, search)?;
         }
         let mut next = 0;
         while let Some(step) = search.steps.get(next) {
@@ -215,10 +215,10 @@ impl Machine {
         let mut next = first;
         while let Some(at) = next {
             if self.level >= Level::IN_TIME {
-                search.visit()?; // this also counts tickets that lead nowhere
+                search.count_visit()?; // this also counts tickets that lead nowhere
             }
             self.follow_ticket(at, from, search)?;
-            let beside = self.tickets.at(at).asked_after();
+            let beside = self.tickets.at(at).next_in_session();
             next = beside.filter(|beside| Some(*beside) != first);
         }
         Ok(())
@@ -231,43 +231,47 @@ impl Machine {
         search: &mut DeadlockSearch<'_>,
     ) -> Result<(), Refusal> {
         let ticket = self.tickets.at(at);
-        if ticket.offered || ticket.has_choice() || !self.is_ticket_alive(ticket) {
+        if ticket.offered || ticket.can_switch_locks() || !self.is_ticket_alive(ticket) {
             return Ok(());
         }
-        for ((at, _), wanted) in self.queues.entries_of(ticket).zip(self.wanted_by(ticket)) {
+        for ((at, _), wanted) in self
+            .queues
+            .entries_of(ticket)
+            .zip(self.wanted_locks(ticket))
+        {
             let edge = WaitEdge {
                 queue_key: ticket.queue_key(),
                 wanted,
-                before: self.queues.before(at),
+                before: self.queues.previous_entry(at),
                 passed: ticket.session().filter(|_| ticket.is_reentrant()),
-                converts: ticket.converts(),
+                converts: ticket.converted_grant(),
                 from: Some(from),
             };
-            self.follow(edge, search)?;
+            self.follow_edge(edge, search)?;
         }
         Ok(())
     }
 
     /// Follows the waits of one lock of a claim: for its holders, and for the nearest claim before
     /// it.
-    fn follow(&self, edge: WaitEdge, search: &mut DeadlockSearch<'_>) -> Result<(), Refusal> {
+    fn follow_edge(&self, edge: WaitEdge, search: &mut DeadlockSearch<'_>) -> Result<(), Refusal> {
         let WaitEdge { wanted, from, .. } = edge;
         if wanted.packed_mode.permits().is_some() {
             return Ok(());
         }
         let lock = self.locks.at(wanted.lock);
         for (grant, hold) in self.grants.holders(lock) {
-            search.visit()?;
-            let stands = !compatible(hold.packed_mode, wanted.packed_mode)
+            search.count_visit()?;
+            let stands = !are_compatible(hold.packed_mode, wanted.packed_mode)
                 && Some(hold.grant) != edge.converts
-                && self.is_alive(grant);
+                && self.is_grant_alive(grant);
             let session = grant.session().filter(|_| stands);
-            let Some(session) = session.filter(|at| self.leads_on(*at, search)) else {
+            let Some(session) = session.filter(|at| self.is_worth_following(*at, search)) else {
                 continue;
             };
-            search.step(SearchStep {
+            search.push_step(SearchStep {
                 target: WaitTarget::Session(session),
-                shown: self.shown_holder(grant, wanted.lock, hold.packed_mode),
+                shown: self.holder_as_blocker(grant, wanted.lock, hold.packed_mode),
                 from,
             });
         }
@@ -275,7 +279,7 @@ impl Machine {
     }
 
     /// Whether a session waits for anything, or is the one that the search looks for.
-    fn leads_on(&self, at: Ref<Session>, search: &DeadlockSearch<'_>) -> bool {
+    fn is_worth_following(&self, at: Ref<Session>, search: &DeadlockSearch<'_>) -> bool {
         let session = self.sessions.at(at);
         search.own == Some(at) || session.tickets.is_some() && !session.threads
     }
@@ -283,19 +287,19 @@ impl Machine {
     /// Follows the wait for the nearest live claim before this one in the queue.
     fn follow_queue(&self, edge: WaitEdge, search: &mut DeadlockSearch<'_>) -> Result<(), Refusal> {
         let WaitEdge { wanted, from, .. } = edge;
-        let new_claim = search.passes(&edge);
+        let new_claim = search.overtaking_request(&edge);
         let mut nearest = edge.before;
         loop {
-            search.visit()?;
+            search.count_visit()?;
             let entry = nearest.map(|at| self.queues.entry(at));
             if let Some(new_claim) = new_claim
                 && nearest.is_none_or(|at| self.queue_key_at(at) < search.new_claim.queue_key)
             {
                 // The new claim would go directly before this one.
                 let name = search.new_claim.name;
-                search.step(SearchStep {
+                search.push_step(SearchStep {
                     target: WaitTarget::NewClaim,
-                    shown: self.shown_waiter(name, new_claim.lock, new_claim.packed_mode),
+                    shown: self.waiter_as_blocker(name, new_claim.lock, new_claim.packed_mode),
                     from,
                 });
                 return Ok(());
@@ -311,11 +315,11 @@ impl Machine {
             if self.is_ticket_alive(ticket) && !is_passed && !ticket.wants_any() {
                 // When that claim is served, its session holds the lock, and may do nothing while
                 // it waits elsewhere.
-                let stays = !compatible(entry.packed_mode, wanted.packed_mode);
+                let stays = !are_compatible(entry.packed_mode, wanted.packed_mode);
                 let blocks = session.filter(|at| stays && !self.sessions.at(*at).threads);
-                search.step(SearchStep {
+                search.push_step(SearchStep {
                     target: blocks.map_or(WaitTarget::Ticket(entry.ticket), WaitTarget::Session),
-                    shown: self.shown_waiter(
+                    shown: self.waiter_as_blocker(
                         self.waiter_name(ticket),
                         wanted.lock,
                         entry.packed_mode,
@@ -332,12 +336,12 @@ impl Machine {
                 };
                 search.choices_left = left;
             }
-            nearest = self.queues.before(at);
+            nearest = self.queues.previous_entry(at);
         }
     }
 
     /// Whether a claim already waits that would go behind the new one.
-    fn goes_before_others(&self, new_claim: &NewClaim<'_>) -> bool {
+    fn overtakes_waiters(&self, new_claim: &NewClaim<'_>) -> bool {
         new_claim.wanted.iter().any(|wanted| {
             let last = self.queues.last(self.locks.at(wanted.lock));
             last.is_some_and(|last| new_claim.queue_key < self.queue_key_at(last))
@@ -345,13 +349,13 @@ impl Machine {
     }
 
     /// The last claim in the queue that would go before the new one.
-    pub(in crate::machine) fn last_before(
+    pub(in crate::machine) fn last_entry_before(
         &self,
         queue_key: QueueKey,
         wanted: WantedLock,
     ) -> Option<Ref<QueueEntry>> {
         let queue = self.queues.at(self.locks.at(wanted.lock).queue?);
         let is_before = |entry: &QueueEntry| self.tickets.at(entry.ticket).queue_key() < queue_key;
-        queue_tree::last(self.queues.entries(), queue.entries, is_before)
+        queue_tree::last_where(self.queues.entries(), queue.entries, is_before)
     }
 }

@@ -9,9 +9,9 @@
 //! lost. A session is ended by its id, which is never reused. The client's next session may have
 //! the same identifier.
 
-use super::grant::millis;
+use super::grant::millis_rounded_down;
 use crate::base::ids::{SessionId, ZoneId};
-use crate::base::limits::{BLOCKERS_SHOWN_MAX, BLOCKERS_SOUGHT_MAX, KILLED_TOLD_MAX};
+use crate::base::limits::{BLOCKERS_SHOWN_MAX, BLOCKERS_SOUGHT_MAX, KILLED_SESSIONS_MAX};
 use crate::base::time::ClusterTime;
 use crate::collections::table::Ref;
 use crate::machine::Machine;
@@ -24,35 +24,37 @@ use bytes::Bytes;
 
 impl Machine {
     /// Ends or revokes the grant that the operator saw, if it still holds.
-    pub(in crate::machine) fn force(
+    pub(in crate::machine) fn force_grant(
         &mut self,
         command: &Command,
         force: &Force,
         events: &mut Vec<Event>,
     ) -> Result<Answer, Refusal> {
         let zone = command.zone;
-        self.settle(zone, &force.key, events);
+        self.refresh_lock(zone, &force.key, events);
         let (at, until) = self.plan_force(zone, force)?;
-        self.tell_with_keep_alives(at);
+        self.add_to_taken_list(at);
         if let Some(until) = until {
-            return Ok(self.revoke(at, (command, force), until, events));
+            return Ok(self.revoke_grant(at, (command, force), until, events));
         }
         let grant = self.grants.at(at);
         let answer = Answer::Forced {
             fence: grant.fence,
             holder: Bytes::copy_from_slice(self.holder_name(grant)),
-            remaining_ms: self.end_of(grant).map(|end| millis(end.since(self.stamp))),
+            remaining_ms: self
+                .grant_end_time(grant)
+                .map(|end| millis_rounded_down(end.since(self.stamp))),
             hard: true,
         };
-        self.budget.allow_one();
-        let loss = Loss::Forced(proved(command, &force.cause));
-        self.take_away(at, loss, events);
-        self.wake(false, events);
+        self.budget.allow_one_key();
+        let loss = Loss::Forced(authenticated_cause(command, &force.cause));
+        self.take_from_holder(at, loss, events);
+        self.serve_marked_locks(false, events);
         Ok(answer)
     }
 
     /// Why an operator cannot take a grant, if that is so.
-    pub(crate) fn why_not_forced(&self, zone: ZoneId, force: &Force) -> Option<Refusal> {
+    pub(crate) fn force_refusal(&self, zone: ZoneId, force: &Force) -> Option<Refusal> {
         self.plan_force(zone, force).err()
     }
 
@@ -62,14 +64,16 @@ impl Machine {
         zone: ZoneId,
         force: &Force,
     ) -> Result<(Ref<Grant>, Option<ClusterTime>), Refusal> {
-        let Ok(at) = self.living_grant(zone, &force.key, force.fence) else {
+        let Ok(at) = self.require_live_grant(zone, &force.key, force.fence) else {
             let lock = self.locks.get(zone, force.key.as_bytes());
-            let by = lock.map_or_else(Vec::new, |lock| self.holders_shown(lock));
+            let by = lock.map_or_else(Vec::new, |lock| self.holders_as_blockers(lock));
             return Err(Refusal::FenceChanged { by });
         };
-        let until = force.after_ms.map(|after_ms| self.end_wanted(at, after_ms));
+        let until = force
+            .after_ms
+            .map(|after_ms| self.revocation_deadline(at, after_ms));
         let until = until.transpose()?;
-        if self.has_more_taken_than_is_told(at) {
+        if self.is_taken_list_full(at) {
             let what = Limited::Taken;
             return Err(Refusal::Quota { what });
         }
@@ -78,39 +82,43 @@ impl Machine {
 
     /// Ends a session as if its time were over. All that it has counts as ended at once, and is
     /// removed when entries have room.
-    pub(in crate::machine) fn kill(
+    pub(in crate::machine) fn kill_session(
         &mut self,
         command: &Command,
         kill: &Kill,
         events: &mut Vec<Event>,
     ) -> Result<Answer, Refusal> {
-        let found = self.session_of(command.zone, kill.session);
+        let found = self.find_live_session(command.zone, kill.session);
         let at = found.ok_or(Refusal::NoSuchSession)?;
         let session = self.sessions.at(at);
-        let end = self.grace.effective(session.deadline);
+        let end = self.grace.effective_deadline(session.deadline);
         let answer = Answer::Killed {
             session: kill.session,
             identifier: Bytes::copy_from_slice(&session.identifier),
-            remaining_ms: millis(end.since(self.stamp)),
+            remaining_ms: millis_rounded_down(end.since(self.stamp)),
         };
         let killed = &mut self.zones.entry(command.zone).or_default().killed;
-        if killed.len() >= KILLED_TOLD_MAX {
+        if killed.len() >= KILLED_SESSIONS_MAX {
             killed.pop_front();
         }
         killed.push_back(kill.session);
-        let cause = proved(command, &kill.cause);
-        self.note_kill(kill.session, &cause);
+        let cause = authenticated_cause(command, &kill.cause);
+        self.record_kill(kill.session, &cause);
         events.push(Event::SessionKilled {
             session: kill.session,
             cause,
         });
-        self.budget.allow_one();
+        self.budget.allow_one_key();
         self.end_session(at, SessionEnding::Killed, events);
         Ok(answer)
     }
 
     /// Why a session does not exist: an operator ended it, or it is gone.
-    pub(in crate::machine) fn why_gone(&self, zone: ZoneId, session: SessionId) -> Refusal {
+    pub(in crate::machine) fn missing_session_refusal(
+        &self,
+        zone: ZoneId,
+        session: SessionId,
+    ) -> Refusal {
         let zone = self.zones.get(&zone);
         if zone.is_some_and(|zone| zone.killed.contains(&session)) {
             Refusal::SessionKilled
@@ -120,17 +128,17 @@ impl Machine {
     }
 
     /// Some holders of a lock, to show in a refusal.
-    fn holders_shown(&self, lock: &Lock) -> Vec<Blocker> {
+    fn holders_as_blockers(&self, lock: &Lock) -> Vec<Blocker> {
         let holders = self.grants.holders(lock).take(BLOCKERS_SOUGHT_MAX);
-        let alive = holders.filter(|(grant, _)| self.is_alive(grant));
+        let alive = holders.filter(|(grant, _)| self.is_grant_alive(grant));
         let shown = alive.take(BLOCKERS_SHOWN_MAX);
-        let shown = shown.map(|(grant, hold)| self.blocker(grant, hold, self.stamp));
+        let shown = shown.map(|(grant, hold)| self.hold_as_blocker(grant, hold, self.stamp));
         shown.collect()
     }
 }
 
 /// The cause with the name of the authenticated user, which takes precedence over the given name.
-pub(in crate::machine) fn proved(command: &Command, cause: &Cause) -> Cause {
+pub(in crate::machine) fn authenticated_cause(command: &Command, cause: &Cause) -> Cause {
     let mut cause = cause.clone();
     if !command.principal.is_empty() {
         cause.by = String::from_utf8_lossy(&command.principal).into_owned();

@@ -53,7 +53,7 @@ impl WantedLock {
     pub(in crate::machine) fn new(lock: Ref<Lock>, mode: Mode) -> Self {
         Self {
             lock,
-            packed_mode: PackedMode::of(mode),
+            packed_mode: PackedMode::from_mode(mode),
             old: None,
         }
     }
@@ -61,66 +61,72 @@ impl WantedLock {
 
 impl Machine {
     /// The grant with this fence, if it has this key. It may be expired.
-    pub(in crate::machine) fn grant_of(
+    pub(in crate::machine) fn find_grant(
         &self,
         zone: ZoneId,
         key: &[u8],
         fence: Fence,
     ) -> Option<Ref<Grant>> {
-        let at = self.grant_under(zone, fence)?;
+        let at = self.grant_by_fence(zone, fence)?;
         let holds = self.grants.holds_of(self.grants.at(at));
         let mut keys = holds.map(|(_, hold)| &*self.locks.at(hold.lock).key);
         keys.any(|held| held == key).then_some(at)
     }
 
-    /// Like [`Self::grant_of`], but only if the grant has not expired. Otherwise returns the refusal.
-    pub(in crate::machine) fn living_grant(
+    /// Like [`Self::find_grant`], but only if the grant has not expired. Otherwise returns the refusal.
+    pub(in crate::machine) fn require_live_grant(
         &self,
         zone: ZoneId,
         key: &Key,
         fence: Fence,
     ) -> Result<Ref<Grant>, Refusal> {
-        let found = self.grant_of(zone, key.as_bytes(), fence);
-        let alive = found.filter(|at| self.is_alive(self.grants.at(*at)));
+        let found = self.find_grant(zone, key.as_bytes(), fence);
+        let alive = found.filter(|at| self.is_grant_alive(self.grants.at(*at)));
         alive.ok_or(Refusal::NotHeld)
     }
 
     /// The grant with this fence. It may be expired, but not lost.
-    pub(in crate::machine) fn grant_under(&self, zone: ZoneId, fence: Fence) -> Option<Ref<Grant>> {
-        let found = self.grants.named(zone, &fence);
-        found.filter(|at| !self.grants.at(*at).is_lost())
-    }
-
-    /// The grant with this fence, if it has neither expired nor been lost.
-    pub(in crate::machine) fn living_grant_under(
+    pub(in crate::machine) fn grant_by_fence(
         &self,
         zone: ZoneId,
         fence: Fence,
     ) -> Option<Ref<Grant>> {
-        let found = self.grant_under(zone, fence);
-        found.filter(|at| self.is_alive(self.grants.at(*at)))
+        let found = self.grants.find(zone, &fence);
+        found.filter(|at| !self.grants.at(*at).is_lost())
+    }
+
+    /// The grant with this fence, if it has neither expired nor been lost.
+    pub(in crate::machine) fn live_grant_by_fence(
+        &self,
+        zone: ZoneId,
+        fence: Fence,
+    ) -> Option<Ref<Grant>> {
+        let found = self.grant_by_fence(zone, fence);
+        found.filter(|at| self.is_grant_alive(self.grants.at(*at)))
     }
 
     /// Whether the grant has not expired, or its lock delay if it was lost. Everything that asks
     /// for this uses this function, so it does not matter whether the record was already removed.
-    pub(in crate::machine) fn is_alive(&self, grant: &Grant) -> bool {
+    pub(in crate::machine) fn is_grant_alive(&self, grant: &Grant) -> bool {
         let session = grant.session().map(|at| self.sessions.at(at));
         session.is_none_or(|session| session.ending.is_none())
-            && self.end_of(grant).is_none_or(|end| end > self.stamp)
+            && self
+                .grant_end_time(grant)
+                .is_none_or(|end| end > self.stamp)
     }
 
     /// When the grant ends without any command. `None` if it has no end.
-    pub(in crate::machine) fn end_of(&self, grant: &Grant) -> Option<ClusterTime> {
+    pub(in crate::machine) fn grant_end_time(&self, grant: &Grant) -> Option<ClusterTime> {
         let session = grant.session().map(|at| self.sessions.at(at).deadline);
         if matches!(grant.expiry(), Some(Expiry::Static { until }) if *until == ClusterTime::MAX) {
             return None;
         }
         let deadline = grant.deadline().min(session.unwrap_or(ClusterTime::MAX));
-        Some(self.grace.effective(deadline))
+        Some(self.grace.effective_deadline(deadline))
     }
 
     /// Makes a grant of locks that are free for it. `wanted` is in the order of their keys.
-    pub(in crate::machine) fn grant(
+    pub(in crate::machine) fn create_grant(
         &mut self,
         wanted: &[WantedLock],
         terms: GrantTerms,
@@ -128,8 +134,8 @@ impl Machine {
         let zone_state = self.zones.entry(terms.zone).or_default();
         zone_state.fence = zone_state.fence.next();
         let fence = zone_state.fence;
-        let at = self.grants.vacant();
-        let (expiry, requests) = (self.expiry_of(&terms, at), terms.told);
+        let at = self.grants.next_free_ref();
+        let (expiry, requests) = (self.initial_expiry(&terms, at), terms.told);
         let grant = Grant {
             fence,
             since: self.stamp,
@@ -151,7 +157,7 @@ impl Machine {
         for (lock, packed_mode) in wanted.iter().rev().map(|it| (it.lock, it.packed_mode)) {
             let is_its_own = terms.is_reserved && packed_mode.permits().is_some();
             assert!(
-                is_its_own || self.fits(self.locks.at(lock), packed_mode, None),
+                is_its_own || self.can_admit(self.locks.at(lock), packed_mode, None),
                 "no two incompatible grants exist"
             );
             self.grants
@@ -159,17 +165,17 @@ impl Machine {
         }
         let user = terms.options.user;
         if user.is_some() {
-            self.users.count(user, self.locks_counted_of(at));
+            self.users.add_locks(user, self.grant_quota_count(at));
         }
         self.begin_attempt(at);
-        self.note_grant(at, LockEventKind::Granted, None);
+        self.record_grant_event(at, LockEventKind::Granted, None);
         if let Some(value) = terms.options.value {
-            self.write_with_grant(at, value);
+            self.write_claim_value(at, value);
         }
         at
     }
 
-    fn expiry_of(&self, terms: &GrantTerms, at: Ref<Grant>) -> Expiry {
+    fn initial_expiry(&self, terms: &GrantTerms, at: Ref<Grant>) -> Expiry {
         match (terms.options.life, terms.session) {
             (Lifetime::Lease { ttl_ms }, _) => Expiry::Lease(Lease {
                 deadline: terms
@@ -186,60 +192,68 @@ impl Machine {
             },
             (Lifetime::Session, Some(session)) => Expiry::Session {
                 session,
-                beside: RingLinks::alone(at),
+                beside: RingLinks::unlinked(at),
             },
             (Lifetime::Session, None) => panic!("a session lock is asked for by its session"),
         }
     }
 
-    /// Ends a grant and its conversion, and marks its locks for [`Self::wake`], which the caller
+    /// Ends a grant and its conversion, and marks its locks for [`Self::serve_marked_locks`], which the caller
     /// must then call.
-    pub(in crate::machine) fn end(&mut self, at: Ref<Grant>, events: &mut Vec<Event>) {
-        self.put_back(at, false);
+    pub(in crate::machine) fn end_grant(&mut self, at: Ref<Grant>, events: &mut Vec<Event>) {
+        self.return_item(at, false);
         self.reopen_groups_of(at);
-        self.disown(at, events);
+        self.detach_from_holder(at, events);
         let user = self.grants.at(at).user;
         if user.is_some() {
-            self.users.discount(user, self.locks_counted_of(at));
+            self.users.subtract_locks(user, self.grant_quota_count(at));
         }
         let freed = |lock| self.woken.push_back(lock);
         self.grants.remove(at, &mut self.locks, freed);
     }
 
     /// Takes a grant from its holder, although its locks are not free yet. Its conversion ends.
-    pub(in crate::machine) fn disown(&mut self, at: Ref<Grant>, events: &mut Vec<Event>) {
+    pub(in crate::machine) fn detach_from_holder(
+        &mut self,
+        at: Ref<Grant>,
+        events: &mut Vec<Event>,
+    ) {
         if let Some(ticket) = self.tickets.conversion_of(at) {
-            self.end_ticket(ticket, Refusal::NotHeld, events);
+            self.refuse_ticket(ticket, Refusal::NotHeld, events);
         }
-        self.grants.disown(at, &mut self.sessions);
+        self.grants.leave_session(at, &mut self.sessions);
         if let Some(request) = self.grants.at(at).request {
-            self.forget_later(request);
+            self.start_request_expiry(request);
         }
     }
 
     /// Subtracts the keys of a claim from what this entry may still do.
-    pub(in crate::machine) const fn spend(&mut self, keys: usize) {
-        self.budget.spend(keys);
+    pub(in crate::machine) const fn spend_key_budget(&mut self, keys: usize) {
+        self.budget.spend_keys(keys);
     }
 
     /// Serves the queues of all marked locks, whose holders or waiters have changed. Each claim
     /// that is first in all of its queues and fits is served, until there is none. If
     /// `dead_are_free`, removing expired claims does not use up the entry's room.
-    pub(in crate::machine) fn wake(&mut self, dead_are_free: bool, events: &mut Vec<Event>) {
+    pub(in crate::machine) fn serve_marked_locks(
+        &mut self,
+        dead_are_free: bool,
+        events: &mut Vec<Event>,
+    ) {
         while let Some(lock_at) = self.woken.pop_front() {
             // The lock may have been removed since. If another one has its slot, that is served
             // without need.
-            let Some(lock) = self.locks.peek(lock_at) else {
+            let Some(lock) = self.locks.try_at(lock_at) else {
                 continue;
             };
             if let Some(queue) = lock.queue {
-                self.serve(queue, dead_are_free, events);
+                self.serve_queue(queue, dead_are_free, events);
             }
             self.searches.is_resumed = false;
             if self.workers.is_empty() {
-                self.locks.tidy_up(lock_at, &mut self.queues);
+                self.locks.remove_if_unused(lock_at, &mut self.queues);
             } else {
-                self.tidy_up_beside_workers(lock_at);
+                self.prune_lock_and_mark_workers(lock_at);
             }
         }
     }
@@ -253,33 +267,33 @@ impl Machine {
         wanted: impl Iterator<Item = WantedLock>,
     ) -> Vec<Blocker> {
         let mut shown: Vec<Blocker> = Vec::new();
-        let held = wanted.filter(|wanted| !self.is_first(queue_key, *wanted));
+        let held = wanted.filter(|wanted| !self.can_take_now(queue_key, *wanted));
         let sought = held.flat_map(|wanted| self.grants.holders(self.locks.at(wanted.lock)));
         let others = sought.filter(|(_, hold)| Some(hold.grant) != converts);
         for (grant, hold) in others.take(BLOCKERS_SOUGHT_MAX) {
             let is_shown = shown.iter().any(|other| other.fence == grant.fence);
-            if shown.len() < BLOCKERS_SHOWN_MAX && !is_shown && self.is_alive(grant) {
-                shown.push(self.blocker(grant, hold, self.stamp));
+            if shown.len() < BLOCKERS_SHOWN_MAX && !is_shown && self.is_grant_alive(grant) {
+                shown.push(self.hold_as_blocker(grant, hold, self.stamp));
             }
         }
         shown
     }
 
     /// A holder, or a former holder whose lock delay blocks others, as refusals show it.
-    pub(in crate::machine) fn blocker(
+    pub(in crate::machine) fn hold_as_blocker(
         &self,
         grant: &Grant,
         hold: &Hold,
         now: ClusterTime,
     ) -> Blocker {
         Blocker {
-            delay_ms: self.delay_left(grant, now).map(millis),
-            ..self.shown_holder(grant, hold.lock, hold.packed_mode)
+            delay_ms: self.lock_delay_left(grant, now).map(millis_rounded_down),
+            ..self.holder_as_blocker(grant, hold.lock, hold.packed_mode)
         }
     }
 
     /// A grant that holds a lock in this mode, as refusals show it.
-    pub(in crate::machine) fn shown_holder(
+    pub(in crate::machine) fn holder_as_blocker(
         &self,
         grant: &Grant,
         lock: Ref<Lock>,
@@ -287,12 +301,12 @@ impl Machine {
     ) -> Blocker {
         Blocker {
             fence: grant.fence,
-            ..self.shown_waiter(self.holder_name(grant), lock, mode)
+            ..self.waiter_as_blocker(self.holder_name(grant), lock, mode)
         }
     }
 
     /// A claim that waits for a lock in this mode, as refusals show it.
-    pub(in crate::machine) fn shown_waiter(
+    pub(in crate::machine) fn waiter_as_blocker(
         &self,
         name: &[u8],
         lock: Ref<Lock>,
@@ -309,31 +323,32 @@ impl Machine {
     /// Whether no claim waits for this lock before `queue_key`, which belongs to a new or a waiting
     /// claim.
     pub(in crate::machine) fn is_in_front(&self, queue_key: QueueKey, lock: Ref<Lock>) -> bool {
-        let queue = self.queues.of(self.locks.at(lock));
-        let front = queue.and_then(|queue| self.queues.front(queue));
+        let queue = self.queues.for_lock(self.locks.at(lock));
+        let front = queue.and_then(|queue| self.queues.next_to_serve(queue));
         front.is_none_or(|front| queue_key <= self.queue_key_at(front))
     }
 
     /// Whether a new or a waiting claim could get this lock at once.
-    pub(in crate::machine) fn is_first(&self, queue_key: QueueKey, wanted: WantedLock) -> bool {
+    pub(in crate::machine) fn can_take_now(&self, queue_key: QueueKey, wanted: WantedLock) -> bool {
         let lock = self.locks.at(wanted.lock);
-        self.is_in_front(queue_key, wanted.lock) && self.fits(lock, wanted.packed_mode, wanted.old)
+        self.is_in_front(queue_key, wanted.lock)
+            && self.can_admit(lock, wanted.packed_mode, wanted.old)
     }
 
     /// The holder's name to show.
     pub(in crate::machine) fn holder_name<'a>(&'a self, grant: &'a Grant) -> &'a [u8] {
-        self.name(&grant.holder, grant.session())
+        self.display_name(&grant.holder, grant.session())
     }
 
     /// The waiting client's name to show.
     pub(in crate::machine) fn waiter_name<'a>(&'a self, ticket: &'a Ticket) -> &'a [u8] {
         match &ticket.action {
-            TicketAction::Take(options) => self.name(&options.holder, ticket.session()),
+            TicketAction::Take(options) => self.display_name(&options.holder, ticket.session()),
             TicketAction::Convert(grant) => self.holder_name(self.grants.at(*grant)),
         }
     }
 
-    pub(in crate::machine) fn name<'a>(
+    pub(in crate::machine) fn display_name<'a>(
         &'a self,
         holder: &'a [u8],
         session: Option<Ref<Session>>,
@@ -346,14 +361,14 @@ impl Machine {
     }
 
     /// The locks of a grant, with their modes, without the counters of limits.
-    pub(in crate::machine) fn parts_held(&self, at: Ref<Grant>) -> LockSet {
+    pub(in crate::machine) fn held_lock_set(&self, at: Ref<Grant>) -> LockSet {
         let held = self.grants.holds_of(self.grants.at(at));
         let held = held.filter(|(_, hold)| !is_counter(&self.locks.at(hold.lock).key));
-        LockSet::sorted(held.map(|(_, hold)| self.locks.part(hold.lock, hold.packed_mode)))
+        LockSet::from_sorted(held.map(|(_, hold)| self.locks.part(hold.lock, hold.packed_mode)))
     }
 
     /// A grant as its holder is told about it.
-    pub(in crate::machine) fn describe(
+    pub(in crate::machine) fn describe_grant(
         &self,
         at: Ref<Grant>,
         parts: LockSet,
@@ -367,7 +382,9 @@ impl Machine {
             life: grant.life(),
             session: grant.session().map(|session| self.sessions.at(session).id),
             holder: Bytes::copy_from_slice(self.holder_name(grant)),
-            remaining_ms: self.end_of(grant).map(|end| millis(end.since(self.stamp))),
+            remaining_ms: self
+                .grant_end_time(grant)
+                .map(|end| millis_rounded_down(end.since(self.stamp))),
             replayed,
             entered: grant.entered.into(),
             delay_ms: grant.delay_ms.into(),
@@ -377,6 +394,6 @@ impl Machine {
 
 /// Whole milliseconds, rounded down, so that a client relies on a lock for too short rather than
 /// too long.
-pub(in crate::machine) fn millis(duration: Duration) -> u64 {
+pub(in crate::machine) fn millis_rounded_down(duration: Duration) -> u64 {
     u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
 }

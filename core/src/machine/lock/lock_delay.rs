@@ -27,26 +27,26 @@ use core::time::Duration;
 impl Machine {
     /// Ends a grant without a request of its holder, or the lock delay of a grant that was lost
     /// earlier. If the client closed the session, it counts as a release. The caller must then call
-    /// [`Self::wake`].
-    pub(in crate::machine) fn lose(&mut self, at: Ref<Grant>, events: &mut Vec<Event>) {
+    /// [`Self::serve_marked_locks`].
+    pub(in crate::machine) fn lose_grant(&mut self, at: Ref<Grant>, events: &mut Vec<Event>) {
         let grant = self.grants.at(at);
         if grant.is_lost() {
-            self.note_grant(at, LockEventKind::Freed, None);
-            return self.end(at, events);
+            self.record_grant_event(at, LockEventKind::Freed, None);
+            return self.end_grant(at, events);
         }
-        match self.ending_of(grant) {
+        match self.session_ending_of(grant) {
             Some(SessionEnding::Closed) => {
-                self.note_grant(at, LockEventKind::Released, None);
-                self.end(at, events);
+                self.record_grant_event(at, LockEventKind::Released, None);
+                self.end_grant(at, events);
             }
-            Some(SessionEnding::Killed) => self.take_away(at, Loss::Killed, events),
-            Some(SessionEnding::Expired) | None => self.take_away(at, Loss::Expired, events),
+            Some(SessionEnding::Killed) => self.take_from_holder(at, Loss::Killed, events),
+            Some(SessionEnding::Expired) | None => self.take_from_holder(at, Loss::Expired, events),
         }
     }
 
     /// Ends the revoked grants of a session whose time is over before the session's. They are lost,
     /// whatever happens to the session afterwards.
-    pub(in crate::machine) fn lose_overdue(
+    pub(in crate::machine) fn lose_overdue_grants(
         &mut self,
         session: Ref<Session>,
         events: &mut Vec<Event>,
@@ -56,53 +56,53 @@ impl Machine {
         }
         let session = self.sessions.at(session);
         let taken = session.taken.iter();
-        let wanted_back = taken.filter_map(|fence| self.grant_under(session.zone, *fence));
-        let overdue = wanted_back.filter(|at| !self.is_alive(self.grants.at(*at)));
+        let wanted_back = taken.filter_map(|fence| self.grant_by_fence(session.zone, *fence));
+        let overdue = wanted_back.filter(|at| !self.is_grant_alive(self.grants.at(*at)));
         let overdue: Vec<Ref<Grant>> = overdue.collect();
         for grant in overdue {
-            self.lose(grant, events);
+            self.lose_grant(grant, events);
         }
-        self.wake(false, events);
+        self.serve_marked_locks(false, events);
     }
 
     /// Takes a grant from its holder. Its locks are free at once, or after the lock delay. The
-    /// caller must then call [`Self::wake`].
-    pub(in crate::machine) fn take_away(
+    /// caller must then call [`Self::serve_marked_locks`].
+    pub(in crate::machine) fn take_from_holder(
         &mut self,
         at: Ref<Grant>,
         loss: Loss,
         events: &mut Vec<Event>,
     ) {
-        self.note_failure(at, FailureReport::of_loss(&loss));
+        self.record_item_failure(at, FailureReport::from_loss(&loss));
         match &loss {
-            Loss::Expired => self.note_grant(at, LockEventKind::Expired, None),
-            Loss::Forced(cause) => self.note_grant(at, LockEventKind::Forced, Some(cause)),
+            Loss::Expired => self.record_grant_event(at, LockEventKind::Expired, None),
+            Loss::Forced(cause) => self.record_grant_event(at, LockEventKind::Forced, Some(cause)),
             Loss::Killed => {
                 let cause = self.killed_by(self.grants.at(at));
-                self.note_grant(at, LockEventKind::Killed, cause.as_ref());
+                self.record_grant_event(at, LockEventKind::Killed, cause.as_ref());
             }
         }
-        self.tell_lost(at, loss, events);
-        self.put_back(at, true);
+        self.emit_grant_lost(at, loss, events);
+        self.return_item(at, true);
         let grant = self.grants.at(at);
         if grant.delay_ms == 0 {
-            return self.end(at, events);
+            return self.end_grant(at, events);
         }
-        let until = self.stamp.plus(delay_of(grant));
+        let until = self.stamp.plus(lock_delay_of(grant));
         let holder = self.holder_name(grant).into();
-        self.disown(at, events);
-        self.grants.change(at, |grant| {
+        self.detach_from_holder(at, events);
+        self.grants.update(at, |grant| {
             (grant.state, grant.holder) = (GrantState::Lost { until }, holder);
             (grant.request, grant.entered) = (None, 0);
         });
     }
 
-    fn tell_lost(&self, at: Ref<Grant>, loss: Loss, events: &mut Vec<Event>) {
+    fn emit_grant_lost(&self, at: Ref<Grant>, loss: Loss, events: &mut Vec<Event>) {
         let grant = self.grants.at(at);
         let session = grant.session().map(|session| self.sessions.at(session));
         events.push(Event::Lost {
             zone: grant.zone,
-            keys: self.keys_of(grant),
+            keys: self.grant_keys(grant),
             fence: grant.fence,
             session: session.map(|session| session.id),
             loss,
@@ -110,33 +110,35 @@ impl Machine {
     }
 
     /// The keys of a grant, in canonical order.
-    pub(in crate::machine) fn keys_of(&self, grant: &Grant) -> Vec<Key> {
-        self.locks_held(grant).map(Key::copied).collect()
+    pub(in crate::machine) fn grant_keys(&self, grant: &Grant) -> Vec<Key> {
+        self.visible_keys_held(grant).map(Key::copied).collect()
     }
 
-    fn ending_of(&self, grant: &Grant) -> Option<SessionEnding> {
+    fn session_ending_of(&self, grant: &Grant) -> Option<SessionEnding> {
         self.sessions.at(grant.session()?).ending
     }
 
     /// The rest of a lost grant's lock delay at `now`. A grant that has expired and was not yet
     /// processed has its full delay left. `None` if the grant is held, or does not keep its locks
     /// closed.
-    pub(in crate::machine) fn delay_left(
+    pub(in crate::machine) fn lock_delay_left(
         &self,
         grant: &Grant,
         now: ClusterTime,
     ) -> Option<Duration> {
         if grant.is_lost() {
-            let end = self.end_of(grant).filter(|_| self.is_alive(grant));
+            let end = self
+                .grant_end_time(grant)
+                .filter(|_| self.is_grant_alive(grant));
             return end.map(|end| end.since(now));
         }
         let is_due = grant.delay_ms > 0
-            && !self.is_alive(grant)
-            && self.ending_of(grant) != Some(SessionEnding::Closed);
-        is_due.then(|| delay_of(grant))
+            && !self.is_grant_alive(grant)
+            && self.session_ending_of(grant) != Some(SessionEnding::Closed);
+        is_due.then(|| lock_delay_of(grant))
     }
 }
 
-fn delay_of(grant: &Grant) -> Duration {
+fn lock_delay_of(grant: &Grant) -> Duration {
     Duration::from_millis(grant.delay_ms.into())
 }

@@ -21,7 +21,7 @@ use alloc::vec::Vec;
 use bytes::Bytes;
 
 /// The approximate size of a record without its texts.
-const CARD_BYTES: usize = 128;
+const RECORD_BYTES: usize = 128;
 
 /// The data on a lock.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -50,7 +50,7 @@ impl LockMetadata {
             return 0;
         }
         let texts = [&self.key, &self.value, &self.labels, &self.taints];
-        CARD_BYTES + texts.iter().map(|text| text.len()).sum::<usize>()
+        RECORD_BYTES + texts.iter().map(|text| text.len()).sum::<usize>()
     }
 
     /// The record of a lock without data.
@@ -73,7 +73,7 @@ impl LockMetadata {
     }
 
     /// The record after a write.
-    fn written(mut self, write: &Write) -> Self {
+    fn with_write(mut self, write: &Write) -> Self {
         let texts = [
             (&mut self.labels, &write.labels),
             (&mut self.taints, &write.taints),
@@ -96,15 +96,15 @@ impl LockMetadata {
             value: Bytes::copy_from_slice(&self.value),
             fence: self.fence,
             gate: self.gate,
-            labels: Tags::copied(&self.labels),
-            taints: Tags::copied(&self.taints),
+            labels: Tags::from_canonical(&self.labels),
+            taints: Tags::from_canonical(&self.taints),
         }
     }
 }
 
 impl Machine {
     /// Refuses a claim with a value for which the zone has no room.
-    pub(in crate::machine) fn check_room_for_value(
+    pub(in crate::machine) fn check_value_quota(
         &self,
         zone: ZoneId,
         parts: &LockSet,
@@ -114,12 +114,12 @@ impl Machine {
         };
         let mut card = self.metadata_or_blank(zone, parts.first().key.as_bytes());
         card.value = (**value).into();
-        self.within_quota(card).map(drop)
+        self.check_metadata_quota(card).map(drop)
     }
 
     /// Writes the value of a claim on the first lock of its new grant, unless the zone has run out of
     /// room while the claim waited.
-    pub(in crate::machine) fn write_with_grant(&mut self, at: Ref<Grant>, value: Box<[u8]>) {
+    pub(in crate::machine) fn write_claim_value(&mut self, at: Ref<Grant>, value: Box<[u8]>) {
         let grant = self.grants.at(at);
         let Some((_, hold)) = self.grants.holds_of(grant).next() else {
             return;
@@ -128,15 +128,15 @@ impl Machine {
         let old = self.metadata_or_blank(grant.zone, &self.locks.at(lock).key);
         // A command of the same entry may have written on the lock before.
         let next = Version::new(old.version.get().saturating_add(1));
-        let version = LogPosition::after(self.applied).version().max(next);
-        if let Ok(new) = self.within_quota(LockMetadata {
+        let version = LogPosition::first_after(self.applied).version().max(next);
+        if let Ok(new) = self.check_metadata_quota(LockMetadata {
             version,
             fence,
             value,
             ..old
         }) {
             self.metadata.put(new);
-            self.note_some(at, LockEventKind::Written, None, |held| held == lock);
+            self.record_grant_event_for(at, LockEventKind::Written, None, |held| held == lock);
         }
     }
 
@@ -153,12 +153,14 @@ impl Machine {
         let keys = parts.iter().map(|part| part.key.as_bytes());
         let cards = keys.filter_map(|key| self.metadata.get(zone, key));
         let mut tainted = cards.filter(|card| !by.tolerate(&card.taints));
-        let taints = tainted.next().map(|card| Tags::copied(&card.taints));
+        let taints = tainted
+            .next()
+            .map(|card| Tags::from_canonical(&card.taints));
         taints.map_or(Ok(()), |taints| Err(Refusal::Tainted { taints }))
     }
 
     /// Writes data on a lock, if it has the version that the writer expects.
-    pub(in crate::machine) fn write(
+    pub(in crate::machine) fn write_metadata(
         &mut self,
         origin: LogPosition,
         command: &Command,
@@ -170,7 +172,7 @@ impl Machine {
         let version = new.version;
         self.metadata.put(new);
         if old.unwrap_or_default().max(version) > Version::default() {
-            self.note_written(command, write);
+            self.record_write_event(command, write);
         }
         if write.taints.is_some() {
             self.items
@@ -189,20 +191,20 @@ impl Machine {
     ) -> Result<LockMetadata, Refusal> {
         let key = write.key.as_bytes();
         if let Some(fence) = write.fence {
-            self.living_grant(zone, &write.key, fence)?;
+            self.require_live_grant(zone, &write.key, fence)?;
         }
         let card = self.metadata_or_blank(zone, key);
         let now = card.version;
         if write.expect.is_some_and(|expect| expect != now) {
             return Err(Refusal::VersionMoved { now });
         }
-        let card = card.written(write);
+        let card = card.with_write(write);
         let version = if card.is_blank() {
             Version::default()
         } else {
             origin.version()
         };
-        self.within_quota(LockMetadata { version, ..card })
+        self.check_metadata_quota(LockMetadata { version, ..card })
     }
 
     /// A copy of the data on a lock, to be changed.
@@ -212,11 +214,11 @@ impl Machine {
     }
 
     /// Returns the new data for a lock, if the zone has room for it.
-    pub(in crate::machine) fn within_quota(
+    pub(in crate::machine) fn check_metadata_quota(
         &self,
         new: LockMetadata,
     ) -> Result<LockMetadata, Refusal> {
-        let has_room = self.metadata.has_room_for(&new, self.limits.cards);
+        let has_room = self.metadata.is_within_quota(&new, self.limits.cards);
         let what = Limited::Cards;
         has_room.then_some(new).ok_or(Refusal::Quota { what })
     }

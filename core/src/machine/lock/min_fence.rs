@@ -21,13 +21,13 @@ impl Machine {
         key: &Key,
         fence: Option<Fence>,
     ) -> Result<Answer, Refusal> {
-        self.metadata.put(self.plan_pass(zone, key, fence)?);
+        self.metadata.put(self.plan_pass_gate(zone, key, fence)?);
         let gate = fence.unwrap_or_default();
         Ok(Answer::Passed { gate })
     }
 
     /// Computes the new state of the gate without applying it.
-    pub(in crate::machine) fn plan_pass(
+    pub(in crate::machine) fn plan_pass_gate(
         &self,
         zone: ZoneId,
         key: &Key,
@@ -45,6 +45,6 @@ impl Machine {
             }
         }
         let gate = fence.unwrap_or_default();
-        self.within_quota(LockMetadata { gate, ..card })
+        self.check_metadata_quota(LockMetadata { gate, ..card })
     }
 }

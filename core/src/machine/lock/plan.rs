@@ -40,7 +40,7 @@ pub(in crate::machine) enum ClaimPlan {
 
 impl Acquire {
     /// The same claim for only one of its locks.
-    pub(in crate::machine) fn of_one(&self, parts: LockSet) -> Self {
+    pub(in crate::machine) fn narrowed_to(&self, parts: LockSet) -> Self {
         Self {
             parts,
             any: None,
@@ -52,7 +52,7 @@ impl Acquire {
 impl Machine {
     /// Decides whether a claim is served at once, waits, or is refused, without changing anything.
     /// The waits that a search for a deadlock follows are taken from `visits`.
-    pub(in crate::machine) fn plan(
+    pub(in crate::machine) fn plan_claim(
         &self,
         claim: &ClaimToDecide<'_>,
         visits: &mut usize,
@@ -71,21 +71,24 @@ impl Machine {
         for (lock, part) in found.iter().zip(acquire.parts.iter()) {
             lock.map_or(Ok(()), |lock| self.check_sharing(lock, part.mode))?;
         }
-        if let Some(parts) = self.first_free(queue_key, acquire, found) {
+        if let Some(parts) = self.first_free_lock(queue_key, acquire, found) {
             return Ok(ClaimPlan::One(parts));
         }
-        let known = known(found, &acquire.parts);
+        let known = existing_locks(found, &acquire.parts);
         let is_any = acquire.any.is_some();
-        let free = !is_any && known.iter().all(|wanted| self.is_first(queue_key, *wanted));
+        let free = !is_any
+            && known
+                .iter()
+                .all(|wanted| self.can_take_now(queue_key, *wanted));
         if !free && acquire.wait_ms == 0 {
             let by = self.blockers(queue_key, None, known.into_iter());
             return Err(Refusal::Held { by });
         }
-        if let Some(what) = self.exceeded(zone, acquire.parts.count(), free) {
+        if let Some(what) = self.exceeded_zone_limit(zone, acquire.parts.count(), free) {
             return Err(Refusal::Quota { what });
         }
-        if let Some(allowance) = self.allowance(zone, claim.user) {
-            allowance.check(&acquire.parts, acquire.locks_counted())?;
+        if let Some(allowance) = self.user_allowance(zone, claim.user) {
+            allowance.check(&acquire.parts, acquire.quota_lock_count())?;
         }
         if free {
             return Ok(ClaimPlan::Free);
@@ -99,14 +102,14 @@ impl Machine {
                 reentrant: acquire.reentrant,
                 converts: None,
             };
-            self.refuse_deadlock(new_claim, visits)?;
+            self.check_deadlock(new_claim, visits)?;
         }
         Ok(ClaimPlan::Waits)
     }
 }
 
 /// The locks of a claim that are held or waited for, with the requested modes.
-pub(in crate::machine) fn known(
+pub(in crate::machine) fn existing_locks(
     found: &[Option<Ref<Lock>>],
     parts: &LockSet,
 ) -> PerLock<WantedLock> {

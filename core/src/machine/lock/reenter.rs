@@ -33,24 +33,24 @@ pub(in crate::machine) enum Reentry {
 impl Machine {
     /// Returns the session's re-entrant hold of a lock. A revoked grant can end before its session
     /// does. Until it is removed, the session can have a new grant besides it.
-    pub(in crate::machine) fn entry_of(
+    pub(in crate::machine) fn reentrant_hold(
         &self,
         session: Ref<Session>,
         lock: Ref<Lock>,
     ) -> Option<Ref<Hold>> {
         self.grants
-            .entered(session, lock, |grant| self.is_alive(grant))
+            .find_reentrant_hold(session, lock, |grant| self.is_grant_alive(grant))
     }
 
     /// Compares the wanted keys with the session's re-entrant grant. `None` if it holds none of
     /// them.
-    fn again(
+    fn find_reentry(
         &self,
         session: Ref<Session>,
         wanted: &[(Option<Ref<Lock>>, PackedMode)],
     ) -> Option<Reentry> {
         let held = |lock: Option<Ref<Lock>>| {
-            let entry = self.entry_of(session, lock?)?;
+            let entry = self.reentrant_hold(session, lock?)?;
             Some(self.grants.hold(entry))
         };
         let grant = wanted.iter().find_map(|(lock, _)| held(*lock))?.grant;
@@ -74,17 +74,20 @@ impl Machine {
         acquire: &Acquire,
     ) -> Option<Result<Ref<Grant>, Refusal>> {
         let session = session.filter(|_| acquire.reentrant)?;
-        let shares = acquire.parts.iter().map(|part| PackedMode::of(part.mode));
+        let shares = acquire
+            .parts
+            .iter()
+            .map(|part| PackedMode::from_mode(part.mode));
         let wanted: Vec<_> = found.iter().copied().zip(shares).collect();
-        let again = self.again(session, &wanted)?;
-        Some(self.plan_entry(again, &acquire.parts))
+        let again = self.find_reentry(session, &wanted)?;
+        Some(self.check_reentry(again, &acquire.parts))
     }
 
     /// For a re-entrant ticket that is first in all of its queues: how much of the wanted locks its
     /// session holds by now.
-    pub(in crate::machine) fn again_in_front(&self, ticket: &Ticket) -> Option<Reentry> {
+    pub(in crate::machine) fn find_reentry_for_ticket(&self, ticket: &Ticket) -> Option<Reentry> {
         let session = ticket.session().filter(|_| ticket.is_reentrant())?;
-        let wanted: Vec<_> = self.wanted_by(ticket).collect();
+        let wanted: Vec<_> = self.wanted_locks(ticket).collect();
         let queue_key = ticket.queue_key();
         let mut locks = wanted.iter().map(|wanted| wanted.lock);
         if !locks.all(|lock| self.is_in_front(queue_key, lock)) {
@@ -92,47 +95,48 @@ impl Machine {
         }
         let keys = wanted.iter().map(|it| (Some(it.lock), it.packed_mode));
         let keys: Vec<_> = keys.collect();
-        self.again(session, &keys)
+        self.find_reentry(session, &keys)
     }
 
     /// Called when a claim got the lock before another claim of the same session. If that one is
     /// now first in the queue, it can enter the new grant, or it would wait for its own session.
     /// The next entry ends it, so that its event comes after the grant's.
-    pub(in crate::machine) fn let_in_next(&mut self, lock: Ref<Lock>) {
+    pub(in crate::machine) fn defer_if_next_reenters(&mut self, lock: Ref<Lock>) {
         let queue_at = self.locks.at(lock).queue;
-        let front = queue_at.and_then(|at| self.queues.front(self.queues.at(at)));
+        let front = queue_at.and_then(|at| self.queues.next_to_serve(self.queues.at(at)));
         let front = front.map(|at| self.ticket_at(at));
-        let comes_again = front.is_some_and(|ticket| self.again_in_front(ticket).is_some());
+        let comes_again =
+            front.is_some_and(|ticket| self.find_reentry_for_ticket(ticket).is_some());
         if let Some(queue) = queue_at.filter(|_| comes_again) {
-            self.defer(queue);
+            self.defer_queue(queue);
         }
     }
 
     /// Ends a ticket whose session now holds what the ticket waits for. The caller must then call
-    /// [`Self::wake`].
-    pub(in crate::machine) fn enter_from_queue(
+    /// [`Self::serve_marked_locks`].
+    pub(in crate::machine) fn reenter_from_queue(
         &mut self,
         at: Ref<Ticket>,
         again: Reentry,
         events: &mut Vec<Event>,
     ) {
         let ticket = self.tickets.at(at);
-        let (asked, delay_ms) = (self.parts_wanted(ticket), ticket.delay_ms());
-        match self.plan_entry(again, &asked) {
+        let (asked, delay_ms) = (self.requested_lock_set(ticket), ticket.delay_ms());
+        match self.check_reentry(again, &asked) {
             Ok(grant) => {
-                self.enter(grant, delay_ms);
-                let ticket = self.leave(at);
-                self.end_granted((ticket.id, &ticket.requester), grant, events);
+                self.reenter_grant(grant, delay_ms);
+                let ticket = self.remove_ticket(at);
+                self.finish_granted_ticket((ticket.id, &ticket.requester), grant, events);
             }
-            Err(refusal) => self.end_ticket(at, refusal, events),
+            Err(refusal) => self.refuse_ticket(at, refusal, events),
         }
     }
 
     /// Enters a grant once more. The grant's lock delay becomes the longest one of its claims,
     /// because each of them may still be working when the grant is lost.
-    pub(in crate::machine) fn enter(&mut self, at: Ref<Grant>, delay_ms: u16) {
+    pub(in crate::machine) fn reenter_grant(&mut self, at: Ref<Grant>, delay_ms: u16) {
         let counts = self.level >= Level::IN_TIME;
-        self.grants.change(at, |grant| {
+        self.grants.update(at, |grant| {
             grant.entered += 1;
             if counts {
                 grant.delay_ms = grant.delay_ms.max(delay_ms);
@@ -141,7 +145,7 @@ impl Machine {
     }
 
     /// Returns the grant that a session may enter once more. Changes nothing.
-    fn plan_entry(&self, again: Reentry, asked: &LockSet) -> Result<Ref<Grant>, Refusal> {
+    fn check_reentry(&self, again: Reentry, asked: &LockSet) -> Result<Ref<Grant>, Refusal> {
         match again {
             Reentry::Covered(at)
                 if u32::from(self.grants.at(at).entered) >= self.limits.entries =>
@@ -154,15 +158,15 @@ impl Machine {
             Reentry::Covered(at) if self.is_being_converted(at) => Err(Refusal::Converting),
             Reentry::Covered(at) => Ok(at),
             Reentry::NotCovered(at) => Err(Refusal::NotCovered {
-                by: vec![self.as_blocker(at, asked)],
+                by: vec![self.grant_as_blocker(at, asked)],
             }),
         }
     }
 
     /// Describes a grant in a refusal, with the mode of the first requested key that it holds.
-    pub(in crate::machine) fn as_blocker(&self, at: Ref<Grant>, asked: &LockSet) -> Blocker {
+    pub(in crate::machine) fn grant_as_blocker(&self, at: Ref<Grant>, asked: &LockSet) -> Blocker {
         let grant = self.grants.at(at);
-        let held = self.parts_held(at);
+        let held = self.held_lock_set(at);
         let told = asked.iter().find_map(|part| held.of(&part.key));
         Blocker {
             holder: Bytes::copy_from_slice(self.holder_name(grant)),

@@ -4,7 +4,7 @@
 //! answer. So a promised end moves earlier only by a renewal that names the last one by its number.
 //! Only the client can tell that: a server sees the order of arrival, not that of sending.
 
-use super::grant::millis;
+use super::grant::millis_rounded_down;
 use crate::base::ids::{Fence, ZoneId};
 use crate::base::level::Level;
 use crate::base::time::ClusterTime;
@@ -24,7 +24,7 @@ impl Machine {
         key: &Key,
         fence: Fence,
     ) -> Result<(Ref<Grant>, Lease), Refusal> {
-        let at = self.living_grant(zone, key, fence)?;
+        let at = self.require_live_grant(zone, key, fence)?;
         match self.grants.at(at).expiry() {
             Some(Expiry::Lease(lease)) => Ok((at, *lease)),
             Some(Expiry::Session { .. } | Expiry::Static { .. }) | None => Err(Refusal::NotLeased),
@@ -60,12 +60,12 @@ impl Machine {
         {
             lease = before;
         }
-        self.grants.change(at, |grant| {
+        self.grants.update(at, |grant| {
             if let Some(expiry) = grant.expiry_mut() {
                 *expiry = Expiry::Lease(lease);
             }
         });
-        let left = |end: ClusterTime| millis(end.since(clock));
+        let left = |end: ClusterTime| millis_rounded_down(end.since(clock));
         let revoked_ms = self.grants.at(at).revoked_until().map(left);
         let capped = |ms: u64| ms.min(revoked_ms.unwrap_or(u64::MAX));
         Ok(Answer::Renewed {

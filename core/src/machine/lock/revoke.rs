@@ -9,8 +9,8 @@
 //! A static lock cannot be revoked: its holder sends no renewals, so it would lose the lock without
 //! warning.
 
-use super::force::proved;
-use super::grant::millis;
+use super::force::authenticated_cause;
+use super::grant::millis_rounded_down;
 use crate::base::time::ClusterTime;
 use crate::collections::table::Ref;
 use crate::machine::Machine;
@@ -26,14 +26,14 @@ use core::time::Duration;
 impl Machine {
     /// Computes when a revoked grant ends: after `after_ms` milliseconds, or later if its holder
     /// may rely on it for longer. If the grant was revoked before, its end can only become earlier.
-    pub(in crate::machine) fn end_wanted(
+    pub(in crate::machine) fn revocation_deadline(
         &self,
         at: Ref<Grant>,
         after_ms: u64,
     ) -> Result<ClusterTime, Refusal> {
         let grant = self.grants.at(at);
         let is_static = matches!(grant.expiry(), Some(Expiry::Static { .. }));
-        let believed = self.end_of(grant).filter(|_| !is_static);
+        let believed = self.grant_end_time(grant).filter(|_| !is_static);
         let believed = believed.ok_or(Refusal::NotLeased)?;
         let earlier = grant.revoked_until().unwrap_or(ClusterTime::MAX);
         let until = believed.max(self.stamp.plus(Duration::from_millis(after_ms)));
@@ -41,20 +41,20 @@ impl Machine {
     }
 
     /// Revokes a grant: sets the end that no renewal can extend.
-    pub(in crate::machine) fn revoke(
+    pub(in crate::machine) fn revoke_grant(
         &mut self,
         at: Ref<Grant>,
         (command, force): (&Command, &Force),
         until: ClusterTime,
         events: &mut Vec<Event>,
     ) -> Answer {
-        self.grants.change(at, |grant| grant.revoke(until));
-        let cause = proved(command, &force.cause);
-        self.note_grant(at, LockEventKind::Revoked, Some(&cause));
+        self.grants.update(at, |grant| grant.revoke(until));
+        let cause = authenticated_cause(command, &force.cause);
+        self.record_grant_event(at, LockEventKind::Revoked, Some(&cause));
         let grant = self.grants.at(at);
         events.push(Event::Revoked {
             zone: grant.zone,
-            keys: self.keys_of(grant),
+            keys: self.grant_keys(grant),
             fence: grant.fence,
             until,
             cause,
@@ -62,20 +62,20 @@ impl Machine {
         let answer = Answer::Forced {
             fence: grant.fence,
             holder: Bytes::copy_from_slice(self.holder_name(grant)),
-            remaining_ms: Some(millis(until.since(self.stamp))),
+            remaining_ms: Some(millis_rounded_down(until.since(self.stamp))),
             hard: false,
         };
         if let Some(ticket) = self.tickets.conversion_of(at) {
-            self.end_ticket(ticket, Refusal::Revoked, events);
-            self.budget.allow_one();
-            self.wake(false, events);
+            self.refuse_ticket(ticket, Refusal::Revoked, events);
+            self.budget.allow_one_key();
+            self.serve_marked_locks(false, events);
         }
         answer
     }
 
     /// Whether the list of grants taken from this session is full, so that this one could not be
     /// added.
-    pub(in crate::machine) fn has_more_taken_than_is_told(&self, at: Ref<Grant>) -> bool {
+    pub(in crate::machine) fn is_taken_list_full(&self, at: Ref<Grant>) -> bool {
         let grant = self.grants.at(at);
         let session = grant.session().map(|at| self.sessions.at(at));
         session.is_some_and(|session| {
@@ -86,7 +86,7 @@ impl Machine {
 
     /// Records in the grant's session that the grant was taken or revoked. Each keep-alive reports
     /// it. For a grant without a session, the renewal reports it.
-    pub(in crate::machine) fn tell_with_keep_alives(&mut self, at: Ref<Grant>) {
+    pub(in crate::machine) fn add_to_taken_list(&mut self, at: Ref<Grant>) {
         let grant = self.grants.at(at);
         let (fence, session) = (grant.fence, grant.session());
         let Some(session) = session else {
@@ -99,7 +99,7 @@ impl Machine {
     }
 
     /// Removes a revoked grant from its session's list, because its holder gives it back.
-    pub(in crate::machine) fn tell_no_more(&mut self, at: Ref<Grant>) {
+    pub(in crate::machine) fn remove_from_taken_list(&mut self, at: Ref<Grant>) {
         let grant = self.grants.at(at);
         let fence = grant.fence;
         if let (Some(session), Some(_)) = (grant.session(), grant.revoked_until()) {
@@ -109,15 +109,15 @@ impl Machine {
     }
 
     /// The grants that operators took from a session or revoked.
-    pub(in crate::machine) fn taken_of(
+    pub(in crate::machine) fn taken_grants_of(
         &self,
         at: Ref<Session>,
         now: ClusterTime,
     ) -> Vec<TakenGrant> {
         let session = self.sessions.at(at);
         let left = |fence| {
-            let grant = self.grants.at(self.grant_under(session.zone, fence)?);
-            Some(millis(grant.revoked_until()?.since(now)))
+            let grant = self.grants.at(self.grant_by_fence(session.zone, fence)?);
+            Some(millis_rounded_down(grant.revoked_until()?.since(now)))
         };
         let taken = session.taken.iter().map(|fence| TakenGrant {
             fence: *fence,

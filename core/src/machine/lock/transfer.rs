@@ -21,36 +21,36 @@ use alloc::vec::Vec;
 
 impl Machine {
     /// Ends a grant and serves this ticket before all others.
-    pub(in crate::machine) fn transfer(
+    pub(in crate::machine) fn transfer_grant(
         &mut self,
         (zone, key, fence): (ZoneId, &Key, Fence),
         to: TicketId,
         events: &mut Vec<Event>,
     ) -> Result<Answer, Refusal> {
-        self.settle(zone, key, events);
-        let (grant, ticket) = self.transfer_target((zone, key, fence), to)?;
-        self.settle_for_passed(ticket, grant);
-        self.note_grant(grant, LockEventKind::Released, None);
-        self.end(grant, events);
-        let needs_no_offer = self.needs_no_offer(ticket);
-        self.offer(ticket);
+        self.refresh_lock(zone, key, events);
+        let (grant, ticket) = self.plan_transfer((zone, key, fence), to)?;
+        self.narrow_to_transferred_lock(ticket, grant);
+        self.record_grant_event(grant, LockEventKind::Released, None);
+        self.end_grant(grant, events);
+        let needs_no_offer = self.can_skip_offer(ticket);
+        self.offer_locks(ticket);
         if needs_no_offer {
             self.grant_ticket(ticket, events);
         } else {
             events.push(Event::Offered { ticket: to });
         }
-        self.budget.allow_one();
-        self.wake(false, events);
+        self.budget.allow_one_key();
+        self.serve_marked_locks(false, events);
         Ok(Answer::Transferred { fence, to })
     }
 
     /// Returns the grant and the ticket if the lock can be transferred.
-    pub(in crate::machine) fn transfer_target(
+    pub(in crate::machine) fn plan_transfer(
         &self,
         (zone, key, fence): (ZoneId, &Key, Fence),
         to: TicketId,
     ) -> Result<(Ref<Grant>, Ref<Ticket>), Refusal> {
-        let grant = self.living_grant(zone, key, fence)?;
+        let grant = self.require_live_grant(zone, key, fence)?;
         let entered = self.grants.at(grant).entered.into();
         if entered > 1 {
             return Err(Refusal::Entered { entered });
@@ -64,28 +64,29 @@ impl Machine {
         if self.is_being_converted(grant) {
             return Err(Refusal::Converting); // the conversion would block the ticket
         }
-        let ticket_at = self.tickets.named(zone, &to).ok_or(Refusal::NoSuchTicket)?;
+        let ticket_at = self.tickets.find(zone, &to).ok_or(Refusal::NoSuchTicket)?;
         let ticket = self.tickets.at(ticket_at);
-        let waits = self.is_ticket_alive(ticket) && !ticket.offered && ticket.converts().is_none();
-        let waits = waits && ticket.asked().is_none(); // its limits would not be checked
+        let waits =
+            self.is_ticket_alive(ticket) && !ticket.offered && ticket.converted_grant().is_none();
+        let waits = waits && ticket.requested_locks().is_none(); // its limits would not be checked
         let waits = waits && !self.has_lost_right(ticket);
         let passed = |wanted: WantedLock| WantedLock {
             old: self.grants.packed_mode_of(grant, wanted.lock),
             ..wanted
         };
-        let wanted: Vec<WantedLock> = self.wanted_by(ticket).map(passed).collect();
+        let wanted: Vec<WantedLock> = self.wanted_locks(ticket).map(passed).collect();
         if !waits || wanted.iter().all(|wanted| wanted.old.is_none()) {
             return Err(Refusal::NoSuchTicket);
         }
-        if let Some(own) = self.entered_beside(ticket, grant) {
-            let by = alloc::vec![self.as_blocker(own, &self.parts_wanted(ticket))];
+        if let Some(own) = self.other_reentrant_grant(ticket, grant) {
+            let by = alloc::vec![self.grant_as_blocker(own, &self.requested_lock_set(ticket))];
             return Err(Refusal::Held { by });
         }
         let queue_key = ticket.queue_key();
         let is_free = |wanted: &WantedLock| match wanted.old {
             // It takes the grant's place, before all waiting claims.
-            Some(_) => self.fits(self.locks.at(wanted.lock), wanted.packed_mode, wanted.old),
-            None => self.is_first(queue_key, *wanted),
+            Some(_) => self.can_admit(self.locks.at(wanted.lock), wanted.packed_mode, wanted.old),
+            None => self.can_take_now(queue_key, *wanted),
         };
         let mut passed = wanted.iter().filter(|wanted| wanted.old.is_some());
         let is_next = if ticket.wants_any() {
@@ -103,24 +104,24 @@ impl Machine {
 
     /// If the ticket wants any one of its locks, chooses the first one that the grant holds and
     /// that is compatible with the other holders.
-    fn settle_for_passed(&mut self, at: Ref<Ticket>, grant: Ref<Grant>) {
+    fn narrow_to_transferred_lock(&mut self, at: Ref<Ticket>, grant: Ref<Grant>) {
         let ticket = self.tickets.at(at);
-        let passed = self.wanted_by(ticket).find(|wanted| {
+        let passed = self.wanted_locks(ticket).find(|wanted| {
             let old = self.grants.packed_mode_of(grant, wanted.lock);
-            old.is_some() && self.fits(self.locks.at(wanted.lock), wanted.packed_mode, old)
+            old.is_some() && self.can_admit(self.locks.at(wanted.lock), wanted.packed_mode, old)
         });
         if let Some(passed) = passed.filter(|_| ticket.wants_any()) {
-            self.settle_for(at, passed.lock);
+            self.narrow_to_lock(at, passed.lock);
         }
     }
 
     /// Returns another grant that a re-entrant claim's session already has of the wanted locks. The
     /// claim will enter that grant when its turn comes, and must not get a new one.
-    fn entered_beside(&self, ticket: &Ticket, grant: Ref<Grant>) -> Option<Ref<Grant>> {
+    fn other_reentrant_grant(&self, ticket: &Ticket, grant: Ref<Grant>) -> Option<Ref<Grant>> {
         let session = ticket.session().filter(|_| ticket.is_reentrant())?;
-        let mut wanted = self.wanted_by(ticket);
+        let mut wanted = self.wanted_locks(ticket);
         wanted.find_map(|wanted| {
-            let entry = self.entry_of(session, wanted.lock)?;
+            let entry = self.reentrant_hold(session, wanted.lock)?;
             Some(self.grants.hold(entry).grant).filter(|own| *own != grant)
         })
     }

@@ -47,12 +47,12 @@ impl Machine {
 
     /// Whether the grant that the claim converts still holds. True for other claims.
     fn is_convertible(&self, ticket: &Ticket) -> bool {
-        let grant = ticket.converts().map(|at| self.grants.at(at));
-        grant.is_none_or(|grant| self.is_alive(grant))
+        let grant = ticket.converted_grant().map(|at| self.grants.at(at));
+        grant.is_none_or(|grant| self.is_grant_alive(grant))
     }
 
     /// The locks that a claim waits for, in the order of keys.
-    pub(in crate::machine) fn wanted_by(
+    pub(in crate::machine) fn wanted_locks(
         &self,
         ticket: &Ticket,
     ) -> impl Iterator<Item = WantedLock> {
@@ -64,24 +64,24 @@ impl Machine {
     }
 
     /// The keys and modes that a waiting claim named.
-    pub(in crate::machine) fn parts_wanted(&self, ticket: &Ticket) -> LockSet {
-        if let Some(asked) = ticket.asked() {
+    pub(in crate::machine) fn requested_lock_set(&self, ticket: &Ticket) -> LockSet {
+        if let Some(asked) = ticket.requested_locks() {
             return asked.clone();
         }
-        let wanted = self.wanted_by(ticket);
-        LockSet::sorted(wanted.map(|wanted| self.locks.part(wanted.lock, wanted.packed_mode)))
+        let wanted = self.wanted_locks(ticket);
+        LockSet::from_sorted(wanted.map(|wanted| self.locks.part(wanted.lock, wanted.packed_mode)))
     }
 
     /// The position of a waiting claim.
-    pub(in crate::machine) fn position(&self, ticket: &Ticket) -> u64 {
+    pub(in crate::machine) fn ticket_position(&self, ticket: &Ticket) -> u64 {
         let entries = self.queues.entries_of(ticket);
         let before = entries.map(|(at, _)| u64::from(self.queues.rank(at)));
         position_behind(before, ticket.wants_any())
     }
 
     /// The answer to a claim that waits.
-    pub(in crate::machine) fn queued(&self, ticket: &Ticket) -> Answer {
-        let (ticket, position) = (ticket.id, self.position(ticket));
+    pub(in crate::machine) fn queued_answer(&self, ticket: &Ticket) -> Answer {
+        let (ticket, position) = (ticket.id, self.ticket_position(ticket));
         Answer::Queued { ticket, position }
     }
 
@@ -105,14 +105,14 @@ impl Machine {
         action: TicketAction,
         from: RequestSource,
     ) -> (Answer, Option<RequestOutcome>) {
-        let at = self.tickets.vacant();
+        let at = self.tickets.next_free_ref();
         let requester = match from {
             RequestSource::Anonymous => Requester::Anonymous,
             RequestSource::Key(request) => Requester::Key(request),
             RequestSource::Session(session, seq) => Requester::Session {
                 session,
                 seq,
-                beside: RingLinks::alone(at),
+                beside: RingLinks::unlinked(at),
             },
         };
         let ticket = Ticket {
@@ -129,20 +129,21 @@ impl Machine {
         self.tickets.insert(ticket, &mut self.sessions);
         let mut next = None;
         for wanted in wanted.iter().rev().copied() {
-            next = Some(self.stand(at, wanted, next));
+            next = Some(self.add_queue_entry(at, wanted, next));
         }
-        self.tickets.change(at, |ticket| ticket.entries = next);
+        self.tickets.update(at, |ticket| ticket.entries = next);
         let ticket = self.tickets.at(at);
-        self.users.count(ticket.user(), self.locks_counted(ticket));
-        self.note_ticket(at, LockEventKind::Waits);
+        self.users
+            .add_locks(ticket.user(), self.ticket_quota_count(ticket));
+        self.record_ticket_event(at, LockEventKind::Waits);
         (
-            self.queued(self.tickets.at(at)),
+            self.queued_answer(self.tickets.at(at)),
             Some(RequestOutcome::Waits(at)),
         )
     }
 
     /// Adds a claim to the queue of a lock. `next` is its entry for the next lock.
-    pub(in crate::machine) fn stand(
+    pub(in crate::machine) fn add_queue_entry(
         &mut self,
         ticket: Ref<Ticket>,
         wanted: WantedLock,
@@ -152,22 +153,22 @@ impl Machine {
             .insert((ticket, wanted), next, &self.tickets, &mut self.locks)
     }
 
-    /// Removes an entry from its queue, and marks the lock for [`Self::wake`].
-    fn step_out(&mut self, at: Ref<QueueEntry>, offered: bool) {
-        let lock_at = self.queues.step_out(at, offered, &mut self.locks);
+    /// Removes an entry from its queue, and marks the lock for [`Self::serve_marked_locks`].
+    fn unlink_queue_entry(&mut self, at: Ref<QueueEntry>, offered: bool) {
+        let lock_at = self.queues.unlink_entry(at, offered, &mut self.locks);
         self.reopen_groups_at(lock_at);
         self.woken.push_back(lock_at);
     }
 
     /// Serves the first claim of a queue if it is first in all of its queues and fits, or if its
-    /// wait is over. [`Self::wake`] calls this, and the locks are marked for it.
-    pub(in crate::machine) fn serve(
+    /// wait is over. [`Self::serve_marked_locks`] calls this, and the locks are marked for it.
+    pub(in crate::machine) fn serve_queue(
         &mut self,
         queue_at: Ref<WaitQueue>,
         dead_are_free: bool,
         events: &mut Vec<Event>,
     ) {
-        let Some(front) = self.queues.front(self.queues.at(queue_at)) else {
+        let Some(front) = self.queues.next_to_serve(self.queues.at(queue_at)) else {
             return;
         };
         let at = self.queues.entry(front).ticket;
@@ -177,36 +178,37 @@ impl Machine {
         if alive && ticket.is_passed_over() {
             return; // and so is each claim behind it
         }
-        if let Some(asked) = ticket.asked().filter(|_| alive).cloned() {
+        if let Some(asked) = ticket.requested_locks().filter(|_| alive).cloned() {
             return self.serve_indirect(queue_at, (at, &asked), events);
         }
-        let beyond = self.beyond(ticket);
-        let again = self.again_in_front(ticket);
-        let stuck = self.stuck_in_front(ticket);
-        let is_due = beyond.is_some() || again.is_some() || stuck.is_some() || self.is_next(ticket);
+        let beyond = self.exceeded_capacity(ticket);
+        let again = self.find_reentry_for_ticket(ticket);
+        let stuck = self.stuck_conversion_blockers(ticket);
+        let is_due =
+            beyond.is_some() || again.is_some() || stuck.is_some() || self.can_be_served(ticket);
         if alive && !is_due {
             return;
         }
-        if !self.has_room_for(at, dead_are_free && !alive) {
-            self.defer(queue_at);
+        if !self.try_spend_on_ticket(at, dead_are_free && !alive) {
+            self.defer_queue(queue_at);
             return;
         }
         if !alive {
-            self.fail(at, events);
+            self.expire_ticket(at, events);
         } else if let Some(again) = again {
-            self.enter_from_queue(at, again, events);
+            self.reenter_from_queue(at, again, events);
         } else if self.shared.access(self.tickets.at(at).zone) == Access::Frozen {
-            self.end_ticket(at, Refusal::ZoneClosed, events);
+            self.refuse_ticket(at, Refusal::ZoneClosed, events);
         } else if let Some(capacity) = beyond {
-            self.end_ticket(at, Refusal::HasCapacity { capacity }, events);
+            self.refuse_ticket(at, Refusal::HasCapacity { capacity }, events);
         } else if let Some(by) = stuck {
-            self.end_ticket(at, Refusal::UpgradeDeadlock { by }, events);
-        } else if self.needs_no_offer(at) {
-            self.choose(at);
+            self.refuse_ticket(at, Refusal::UpgradeDeadlock { by }, events);
+        } else if self.can_skip_offer(at) {
+            self.choose_first_free_lock(at);
             self.grant_ticket(at, events);
-        } else if self.is_there(at, events) {
-            self.choose(at);
-            self.offer(at);
+        } else if self.pass_over_unless_present(at, events) {
+            self.choose_first_free_lock(at);
+            self.offer_locks(at);
             let ticket = self.tickets.at(at).id;
             events.push(Event::Offered { ticket });
         }
@@ -214,8 +216,8 @@ impl Machine {
 
     /// The capacity of a lock that was reduced below what this claim waits for. The claim would
     /// wait forever.
-    fn beyond(&self, ticket: &Ticket) -> Option<u32> {
-        self.wanted_by(ticket).find_map(|wanted| {
+    fn exceeded_capacity(&self, ticket: &Ticket) -> Option<u32> {
+        self.wanted_locks(ticket).find_map(|wanted| {
             let n = wanted.packed_mode.permits()?;
             let capacity = self.locks.capacity(self.locks.at(wanted.lock))?;
             (n > capacity).then_some(capacity)
@@ -224,10 +226,10 @@ impl Machine {
 
     /// Whether a claim is first in all of its queues and fits. For a claim for any of several
     /// locks, one queue is enough.
-    pub(in crate::machine) fn is_next(&self, ticket: &Ticket) -> bool {
+    pub(in crate::machine) fn can_be_served(&self, ticket: &Ticket) -> bool {
         let queue_key = ticket.queue_key();
-        let mut wanted = self.wanted_by(ticket);
-        let is_first = |wanted| self.is_first(queue_key, wanted);
+        let mut wanted = self.wanted_locks(ticket);
+        let is_first = |wanted| self.can_take_now(queue_key, wanted);
         if ticket.wants_any() {
             wanted.any(is_first)
         } else {
@@ -236,29 +238,29 @@ impl Machine {
     }
 
     /// The number of locks that a claim waits for.
-    pub(in crate::machine) fn keys_wanted(&self, at: Ref<Ticket>) -> usize {
+    pub(in crate::machine) fn wanted_key_count(&self, at: Ref<Ticket>) -> usize {
         self.queues.entries_of(self.tickets.at(at)).count()
     }
 
     /// The number of locks to process when a claim is served. A conversion grants all locks of its
     /// grant again.
-    pub(in crate::machine) fn keys_touched(&self, at: Ref<Ticket>) -> usize {
-        let converts = self.tickets.at(at).converts();
+    pub(in crate::machine) fn touched_key_count(&self, at: Ref<Ticket>) -> usize {
+        let converts = self.tickets.at(at).converted_grant();
         converts.map_or_else(
-            || self.keys_wanted(at),
-            |grant| self.grants.keys_held(grant),
+            || self.wanted_key_count(at),
+            |grant| self.grants.key_count(grant),
         )
     }
 
-    pub(in crate::machine) fn defer(&mut self, queue_at: Ref<WaitQueue>) {
-        if !self.queues.set_in_work(queue_at, true) {
-            self.leave_over(DeferredTask::Queue(queue_at));
+    pub(in crate::machine) fn defer_queue(&mut self, queue_at: Ref<WaitQueue>) {
+        if !self.queues.set_deferred(queue_at, true) {
+            self.defer_work(DeferredTask::Queue(queue_at));
         }
     }
 
     /// Removes offers that were not confirmed in time, so that they block no claim. They are first
     /// in their queue, ordered by their end.
-    pub(in crate::machine) fn drop_dead_offers(
+    pub(in crate::machine) fn drop_expired_offers(
         &mut self,
         queue_at: Ref<WaitQueue>,
         events: &mut Vec<Event>,
@@ -267,24 +269,24 @@ impl Machine {
             let at = self.queues.entry(first).ticket;
             let ticket = self.tickets.at(at);
             let is_due = ticket.offered && !self.is_ticket_alive(ticket);
-            if !is_due || !self.has_room_for(at, true) {
+            if !is_due || !self.try_spend_on_ticket(at, true) {
                 return;
             }
-            self.fail(at, events);
+            self.expire_ticket(at, events);
         }
     }
 
     /// Offers its locks to a claim and reserves them. The claim may have lost its client, so its
     /// server is asked (rule 32).
-    pub(in crate::machine) fn offer(&mut self, at: Ref<Ticket>) {
+    pub(in crate::machine) fn offer_locks(&mut self, at: Ref<Ticket>) {
         let ticket = self.tickets.at(at);
         assert!(!ticket.offered, "locks are offered once to the same caller");
-        let until = ticket.offer_ends(self.stamp);
-        self.rejoin_queue(at, |ticket| ticket.be_offered(until));
+        let until = ticket.offer_deadline(self.stamp);
+        self.rejoin_queue(at, |ticket| ticket.mark_offered(until));
     }
 
     /// Removes a claim from its queues, changes it, and adds it again at its new position. Marks
-    /// its locks for [`Self::wake`].
+    /// its locks for [`Self::serve_marked_locks`].
     pub(in crate::machine) fn rejoin_queue(
         &mut self,
         at: Ref<Ticket>,
@@ -296,27 +298,31 @@ impl Machine {
             self.queues.entries_of(ticket).map(|(at, _)| at).collect();
         entries
             .iter()
-            .for_each(|at| self.step_out(*at, was_offered));
-        self.tickets.change(at, change);
+            .for_each(|at| self.unlink_queue_entry(*at, was_offered));
+        self.tickets.update(at, change);
         for at in entries {
-            self.queues.step_in(at, &self.tickets, &mut self.locks);
+            self.queues.link_entry(at, &self.tickets, &mut self.locks);
         }
     }
 
     /// Turns a waiting claim into a grant, whose ttl starts at once. A static grant lives with its
-    /// session if no client could be told of it. The caller must then call [`Self::wake`].
+    /// session if no client could be told of it. The caller must then call [`Self::serve_marked_locks`].
     pub(in crate::machine) fn grant_ticket(
         &mut self,
         at: Ref<Ticket>,
         events: &mut Vec<Event>,
     ) -> Answer {
-        let has_callers = self.has_callers(at);
+        let has_callers = self.prune_and_check_callers(at);
         let ticket = self.tickets.at(at);
-        let wanted: Vec<WantedLock> = self.wanted_by(ticket).collect();
-        let ticket = self.leave(at);
-        let (session, request, told) = (ticket.session(), ticket.request(), ticket.told());
+        let wanted: Vec<WantedLock> = self.wanted_locks(ticket).collect();
+        let ticket = self.remove_ticket(at);
+        let (session, request, told) = (
+            ticket.session(),
+            ticket.request(),
+            ticket.requests_to_answer(),
+        );
         let grant = match ticket.action {
-            TicketAction::Convert(old) => self.replace(old, &wanted, request, events),
+            TicketAction::Convert(old) => self.upgrade_grant(old, &wanted, request, events),
             TicketAction::Take(mut options) => {
                 if !has_callers && session.is_some() {
                     options.life = Lifetime::Session;
@@ -330,22 +336,22 @@ impl Machine {
                     told,
                     is_reserved: ticket.offered,
                 };
-                self.grant(&wanted, terms)
+                self.create_grant(&wanted, terms)
             }
         };
-        self.end_granted((ticket.id, &ticket.requester), grant, events)
+        self.finish_granted_ticket((ticket.id, &ticket.requester), grant, events)
     }
 
     /// Ends a served ticket, and answers with its grant.
-    pub(in crate::machine) fn end_granted(
+    pub(in crate::machine) fn finish_granted_ticket(
         &mut self,
         (ticket, requester): (TicketId, &Requester),
         grant: Ref<Grant>,
         events: &mut Vec<Event>,
     ) -> Answer {
         let fence = self.grants.at(grant).fence;
-        self.conclude(requester, RequestOutcome::Granted { fence });
-        let answer = Answer::Granted(self.describe(grant, self.parts_held(grant), false));
+        self.set_final_outcome(requester, RequestOutcome::Granted { fence });
+        let answer = Answer::Granted(self.describe_grant(grant, self.held_lock_set(grant), false));
         events.push(Event::Ended {
             ticket,
             answer: answer.clone(),
@@ -355,21 +361,21 @@ impl Machine {
 
     /// Ends a ticket whose wait is over, with the reason. If only its offer is over, or its server
     /// left the cluster, the claim is passed over. A worker stays until its search is finished. The
-    /// caller must then call [`Self::wake`].
-    pub(in crate::machine) fn fail(&mut self, at: Ref<Ticket>, events: &mut Vec<Event>) {
+    /// caller must then call [`Self::serve_marked_locks`].
+    pub(in crate::machine) fn expire_ticket(&mut self, at: Ref<Ticket>, events: &mut Vec<Event>) {
         if self.extend_wait(at) {
             return;
         }
-        self.note_silence(at);
+        self.mark_servers_silent(at);
         if self.outlives_deadline(self.tickets.at(at)) {
-            return self.lack_caller(at, events);
+            return self.on_caller_missing(at, events);
         }
-        let refusal = self.why_over(self.tickets.at(at));
-        self.end_ticket(at, refusal, events);
+        let refusal = self.wait_end_refusal(self.tickets.at(at));
+        self.refuse_ticket(at, refusal, events);
     }
 
     /// The reason why a ticket's wait is over.
-    pub(in crate::machine) fn why_over(&self, ticket: &Ticket) -> Refusal {
+    pub(in crate::machine) fn wait_end_refusal(&self, ticket: &Ticket) -> Refusal {
         let session = ticket.session();
         let ending = session.and_then(|session| self.sessions.at(session).ending);
         let gone = session.is_some_and(|session| !self.is_session_alive(session));
@@ -378,33 +384,35 @@ impl Machine {
             (true, Some(SessionEnding::Killed)) => Refusal::SessionKilled,
             (true, Some(SessionEnding::Expired) | None) => Refusal::SessionGone,
             (false, _) if !self.is_convertible(ticket) => Refusal::NotHeld,
-            (false, _) if self.ends_early(ticket) => Refusal::Cancelled,
-            (false, _) if ticket.asked().is_some_and(LockSet::is_for_item) => Refusal::NoItem,
+            (false, _) if self.is_expired_by_absence(ticket) => Refusal::Cancelled,
+            (false, _) if ticket.requested_locks().is_some_and(LockSet::is_for_item) => {
+                Refusal::NoItem
+            }
             (false, _) => Refusal::WaitTimeout {
                 by: self.blockers(
                     ticket.queue_key(),
-                    ticket.converts(),
-                    self.wanted_by(ticket),
+                    ticket.converted_grant(),
+                    self.wanted_locks(ticket),
                 ),
             },
         }
     }
 
-    /// Ends a ticket without a grant. The caller must then call [`Self::wake`].
-    pub(in crate::machine) fn end_ticket(
+    /// Ends a ticket without a grant. The caller must then call [`Self::serve_marked_locks`].
+    pub(in crate::machine) fn refuse_ticket(
         &mut self,
         at: Ref<Ticket>,
         refusal: Refusal,
         events: &mut Vec<Event>,
     ) {
-        let ticket = self.leave(at);
+        let ticket = self.remove_ticket(at);
         let answer = Answer::Refused(refusal);
-        self.conclude(
+        self.set_final_outcome(
             &ticket.requester,
             RequestOutcome::Said(Box::new(answer.clone())),
         );
         if let Some(request) = ticket.request() {
-            self.forget_later(request);
+            self.start_request_expiry(request);
         }
         events.push(Event::Ended {
             ticket: ticket.id,
@@ -412,28 +420,28 @@ impl Machine {
         });
     }
 
-    /// Removes a ticket from all tables, and marks its locks for [`Self::wake`].
-    pub(in crate::machine) fn leave(&mut self, at: Ref<Ticket>) -> Ticket {
-        self.note_ticket(at, LockEventKind::Left);
+    /// Removes a ticket from all tables, and marks its locks for [`Self::serve_marked_locks`].
+    pub(in crate::machine) fn remove_ticket(&mut self, at: Ref<Ticket>) -> Ticket {
+        self.record_ticket_event(at, LockEventKind::Left);
         let ticket = self.tickets.at(at);
         self.users
-            .discount(ticket.user(), self.locks_counted(ticket));
+            .subtract_locks(ticket.user(), self.ticket_quota_count(ticket));
         let ticket = self.tickets.remove(at, &mut self.sessions);
         let mut next = ticket.entries;
         while let Some(at) = next {
-            next = self.give_up(at, ticket.offered, ticket.zone);
+            next = self.remove_queue_entry(at, ticket.offered, ticket.zone);
         }
         ticket
     }
 
     /// Removes a queue entry. Returns the claim's entry for its next lock.
-    pub(in crate::machine) fn give_up(
+    pub(in crate::machine) fn remove_queue_entry(
         &mut self,
         at: Ref<QueueEntry>,
         offered: bool,
         zone: ZoneId,
     ) -> Option<Ref<QueueEntry>> {
-        self.step_out(at, offered);
+        self.unlink_queue_entry(at, offered);
         self.queues.remove(at, zone)
     }
 
@@ -450,7 +458,7 @@ impl Machine {
         &self,
         lock: &Lock,
     ) -> impl Iterator<Item = (&Ticket, &QueueEntry)> {
-        let queue = self.queues.of(lock);
+        let queue = self.queues.for_lock(lock);
         self.entries_from(queue.and_then(|queue| self.queues.first(queue)))
     }
 
@@ -459,7 +467,7 @@ impl Machine {
         &self,
         first: Option<Ref<QueueEntry>>,
     ) -> impl Iterator<Item = (&Ticket, &QueueEntry)> {
-        let all = core::iter::successors(first, |at| self.queues.behind(*at));
+        let all = core::iter::successors(first, |at| self.queues.next_entry(*at));
         all.map(|at| (self.ticket_at(at), self.queues.entry(at)))
     }
 }

@@ -5,13 +5,13 @@
 
 use super::limits_and_items::FULL_NAME_BYTES_MAX;
 use super::primitives::{ReadResult, StateReader, StateWriter};
-use super::records::{put_mode, take_key, take_mode, take_tags};
+use super::records::{read_key, read_mode, read_tags, write_mode};
 use crate::base::ids::{Fence, ItemId, SessionId, TicketId, Version};
 use crate::base::limits::{
     BLOCKERS_SHOWN_MAX, CYCLE_SHOWN_MAX, HOLDER_BYTES_MAX, IDENTIFIER_BYTES_MAX,
     PRINCIPAL_BYTES_MAX, ZONE_NAME_BYTES_MAX,
 };
-use crate::machine::integrity::digest::{DigestInput, unfit};
+use crate::machine::integrity::digest::{DigestInput, conflict_code};
 use crate::protocol::answer::{Answer, Blocker, LimitFull, Refusal, Table, UserFull};
 use crate::protocol::key::Key;
 use crate::protocol::schema::schema;
@@ -23,9 +23,9 @@ use bytes::Bytes;
 
 /// A part of an answer that snapshots keep.
 pub(in crate::machine) trait SnapshotField: Sized {
-    fn put(&self, to: &mut StateWriter<'_>);
-    fn take(from: &mut StateReader<'_>) -> ReadResult<Self>;
-    fn hash(&self, to: &mut DigestInput<'_>);
+    fn write_to(&self, to: &mut StateWriter<'_>);
+    fn read_from(from: &mut StateReader<'_>) -> ReadResult<Self>;
+    fn add_to_digest(&self, to: &mut DigestInput<'_>);
 }
 
 macro_rules! kept {
@@ -37,32 +37,32 @@ macro_rules! kept {
         hash($digest:ident) { $($hash_others:tt)* }
     ) => {
         impl SnapshotField for $enum {
-            fn put(&self, $to: &mut StateWriter<'_>) {
+            fn write_to(&self, $to: &mut StateWriter<'_>) {
                 match self {
                     $($($enum::$variant $shape => {
                         $to.u8($number);
-                        $($field.put($to);)*
+                        $($field.write_to($to);)*
                     })*)+
                     $($put_others)*
                 }
             }
 
-            fn take($from: &mut StateReader<'_>) -> ReadResult<Self> {
+            fn read_from($from: &mut StateReader<'_>) -> ReadResult<Self> {
                 Ok(match $from.u8()? {
                     $($($number => {
-                        $(let $field = SnapshotField::take($from)?;)*
+                        $(let $field = SnapshotField::read_from($from)?;)*
                         $enum::$variant $shape
                     })*)+
                     $($take_others)*
-                    other => return $from.bad(1, $expected, other.into()),
+                    other => return $from.invalid(1, $expected, other.into()),
                 })
             }
 
-            fn hash(&self, $digest: &mut DigestInput<'_>) {
+            fn add_to_digest(&self, $digest: &mut DigestInput<'_>) {
                 match self {
                     $($($enum::$variant $shape => {
-                        $digest.kind($number);
-                        $($field.hash($digest);)*
+                        $digest.write_kind($number);
+                        $($field.add_to_digest($digest);)*
                     })*)+
                     $($hash_others)*
                 }
@@ -85,9 +85,9 @@ schema! { kept [kept!] {
             remaining_ms,
         } => {
             to.u8(16);
-            session.put(to);
+            session.write_to(to);
             to.string(identifier);
-            remaining_ms.put(to);
+            remaining_ms.write_to(to);
         }
         Self::Configured { .. } => panic!("{BESIDE}"),
         Self::Granted(_)
@@ -99,9 +99,9 @@ schema! { kept [kept!] {
     }
     take(from) {
         16 => Self::Killed {
-            session: SnapshotField::take(from)?,
+            session: SnapshotField::read_from(from)?,
             identifier: Bytes::copy_from_slice(from.string(IDENTIFIER_BYTES_MAX)?),
-            remaining_ms: SnapshotField::take(from)?,
+            remaining_ms: SnapshotField::read_from(from)?,
         },
     }
     hash(to) {
@@ -110,30 +110,30 @@ schema! { kept [kept!] {
             identifier,
             remaining_ms,
         } => {
-            to.kind(16);
-            session.hash(to);
-            remaining_ms.hash(to);
-            to.bytes(identifier);
+            to.write_kind(16);
+            session.add_to_digest(to);
+            remaining_ms.add_to_digest(to);
+            to.write_bytes(identifier);
         }
-        Self::Granted(grant) => to.granted(grant),
+        Self::Granted(grant) => to.write_grant(grant),
         Self::Queued { ticket, position } => {
-            to.kind(2);
-            ticket.hash(to);
-            position.hash(to);
+            to.write_kind(2);
+            ticket.add_to_digest(to);
+            position.add_to_digest(to);
         }
         Self::Offered { ticket } => {
-            to.kind(3);
-            ticket.hash(to);
+            to.write_kind(3);
+            ticket.add_to_digest(to);
         }
         Self::Released {
             fence,
             already,
             entered,
         } => {
-            to.kind(4);
-            fence.hash(to);
-            already.hash(to);
-            entered.hash(to);
+            to.write_kind(4);
+            fence.add_to_digest(to);
+            already.add_to_digest(to);
+            entered.add_to_digest(to);
         }
         Self::Renewed {
             fence,
@@ -142,29 +142,29 @@ schema! { kept [kept!] {
             renewal,
             remaining_ms,
         } => {
-            to.kind(5);
-            fence.hash(to);
-            ttl_ms.hash(to);
-            to.later(1, *revoked_ms);
-            to.later(2, renewal.map(u64::from));
-            to.later(3, *remaining_ms);
+            to.write_kind(5);
+            fence.add_to_digest(to);
+            ttl_ms.add_to_digest(to);
+            to.write_extension(1, *revoked_ms);
+            to.write_extension(2, renewal.map(u64::from));
+            to.write_extension(3, *remaining_ms);
         }
         Self::KeptAlive {
             session,
             ttl_ms,
             taken,
         } => {
-            to.kind(8);
-            session.hash(to);
-            ttl_ms.hash(to);
+            to.write_kind(8);
+            session.add_to_digest(to);
+            ttl_ms.add_to_digest(to);
             for taken in taken {
-                taken.fence.hash(to);
-                to.later(1, Some(taken.remaining_ms).filter(|left| *left > 0));
+                taken.fence.add_to_digest(to);
+                to.write_extension(1, Some(taken.remaining_ms).filter(|left| *left > 0));
             }
         }
         Self::Configured { mark } => {
-            to.kind(11);
-            to.mark(*mark);
+            to.write_kind(11);
+            to.write_config_version(*mark);
         }
     }
 }}
@@ -220,35 +220,35 @@ kept! {
     take(from) {}
     hash(to) {
         // The text does not count, because a later version may improve it.
-        Self::Invalid { .. } => to.kind(13),
+        Self::Invalid { .. } => to.write_kind(13),
         Self::ConfigMoved { now } => {
-            to.kind(14);
-            to.mark(*now);
+            to.write_kind(14);
+            to.write_config_version(*now);
         }
         Self::ConfigUnfit { why } => {
-            to.kind(15);
-            to.kind(unfit(*why));
+            to.write_kind(15);
+            to.write_kind(conflict_code(*why));
         }
-        Self::Over => to.kind(38),
-        Self::Outdated => to.kind(39),
+        Self::Over => to.write_kind(38),
+        Self::Outdated => to.write_kind(39),
     }
 }
 
 macro_rules! numbers {
     ($($type:ty: $width:ident $value:ident => $number:expr, $read:expr;)*) => {
         $(impl SnapshotField for $type {
-            fn put(&self, to: &mut StateWriter<'_>) {
+            fn write_to(&self, to: &mut StateWriter<'_>) {
                 let $value = *self;
                 to.$width($number);
             }
 
-            fn take(from: &mut StateReader<'_>) -> ReadResult<Self> {
+            fn read_from(from: &mut StateReader<'_>) -> ReadResult<Self> {
                 from.$width().map($read)
             }
 
-            fn hash(&self, to: &mut DigestInput<'_>) {
+            fn add_to_digest(&self, to: &mut DigestInput<'_>) {
                 let $value = *self;
-                to.number(u64::from($number));
+                to.write_number(u64::from($number));
             }
         })*
     };
@@ -264,194 +264,194 @@ numbers! {
 }
 
 impl SnapshotField for SessionId {
-    fn put(&self, to: &mut StateWriter<'_>) {
+    fn write_to(&self, to: &mut StateWriter<'_>) {
         to.u128(self.get());
     }
 
-    fn take(from: &mut StateReader<'_>) -> ReadResult<Self> {
+    fn read_from(from: &mut StateReader<'_>) -> ReadResult<Self> {
         from.u128().map(Self::new)
     }
 
-    fn hash(&self, to: &mut DigestInput<'_>) {
-        to.session(Some(*self));
+    fn add_to_digest(&self, to: &mut DigestInput<'_>) {
+        to.write_session(Some(*self));
     }
 }
 
 impl SnapshotField for Option<u64> {
-    fn put(&self, to: &mut StateWriter<'_>) {
+    fn write_to(&self, to: &mut StateWriter<'_>) {
         to.option(*self);
     }
 
-    fn take(from: &mut StateReader<'_>) -> ReadResult<Self> {
+    fn read_from(from: &mut StateReader<'_>) -> ReadResult<Self> {
         from.option()
     }
 
-    fn hash(&self, to: &mut DigestInput<'_>) {
-        to.option(*self);
+    fn add_to_digest(&self, to: &mut DigestInput<'_>) {
+        to.write_option(*self);
     }
 }
 
 /// The name of a holder.
 impl SnapshotField for Bytes {
-    fn put(&self, to: &mut StateWriter<'_>) {
+    fn write_to(&self, to: &mut StateWriter<'_>) {
         to.short_string(self);
     }
 
-    fn take(from: &mut StateReader<'_>) -> ReadResult<Self> {
+    fn read_from(from: &mut StateReader<'_>) -> ReadResult<Self> {
         from.short_string(HOLDER_BYTES_MAX)
             .map(Self::copy_from_slice)
     }
 
-    fn hash(&self, to: &mut DigestInput<'_>) {
-        to.bytes(self);
+    fn add_to_digest(&self, to: &mut DigestInput<'_>) {
+        to.write_bytes(self);
     }
 }
 
 impl SnapshotField for Tags {
-    fn put(&self, to: &mut StateWriter<'_>) {
+    fn write_to(&self, to: &mut StateWriter<'_>) {
         to.string(self.as_bytes());
     }
 
-    fn take(from: &mut StateReader<'_>) -> ReadResult<Self> {
-        take_tags(from).map(Self::copied)
+    fn read_from(from: &mut StateReader<'_>) -> ReadResult<Self> {
+        read_tags(from).map(Self::from_canonical)
     }
 
-    fn hash(&self, to: &mut DigestInput<'_>) {
-        to.bytes(self.as_bytes());
+    fn add_to_digest(&self, to: &mut DigestInput<'_>) {
+        to.write_bytes(self.as_bytes());
     }
 }
 
 impl SnapshotField for Table {
-    fn put(&self, to: &mut StateWriter<'_>) {
+    fn write_to(&self, to: &mut StateWriter<'_>) {
         to.u8(self.number());
     }
 
-    fn take(from: &mut StateReader<'_>) -> ReadResult<Self> {
+    fn read_from(from: &mut StateReader<'_>) -> ReadResult<Self> {
         from.one_of(&Self::ALL, Self::number, "a table, 1 to 14")
     }
 
-    fn hash(&self, to: &mut DigestInput<'_>) {
-        to.kind(self.number());
+    fn add_to_digest(&self, to: &mut DigestInput<'_>) {
+        to.write_kind(self.number());
     }
 }
 
 impl SnapshotField for Box<UserFull> {
-    fn put(&self, to: &mut StateWriter<'_>) {
-        self.max.put(to);
+    fn write_to(&self, to: &mut StateWriter<'_>) {
+        self.max.write_to(to);
         to.short_string(self.user.as_bytes());
         to.short_string(self.zone.as_bytes());
     }
 
-    fn take(from: &mut StateReader<'_>) -> ReadResult<Self> {
+    fn read_from(from: &mut StateReader<'_>) -> ReadResult<Self> {
         Ok(Self::new(UserFull {
-            max: SnapshotField::take(from)?,
-            user: take_text(from, PRINCIPAL_BYTES_MAX)?,
-            zone: take_text(from, ZONE_NAME_BYTES_MAX)?,
+            max: SnapshotField::read_from(from)?,
+            user: read_text(from, PRINCIPAL_BYTES_MAX)?,
+            zone: read_text(from, ZONE_NAME_BYTES_MAX)?,
         }))
     }
 
-    fn hash(&self, to: &mut DigestInput<'_>) {
-        self.max.hash(to);
-        to.bytes(self.user.as_bytes());
-        to.bytes(self.zone.as_bytes());
+    fn add_to_digest(&self, to: &mut DigestInput<'_>) {
+        self.max.add_to_digest(to);
+        to.write_bytes(self.user.as_bytes());
+        to.write_bytes(self.zone.as_bytes());
     }
 }
 
 impl SnapshotField for bool {
-    fn put(&self, to: &mut StateWriter<'_>) {
+    fn write_to(&self, to: &mut StateWriter<'_>) {
         to.bool(*self);
     }
 
-    fn take(from: &mut StateReader<'_>) -> ReadResult<Self> {
+    fn read_from(from: &mut StateReader<'_>) -> ReadResult<Self> {
         from.bool()
     }
 
-    fn hash(&self, to: &mut DigestInput<'_>) {
-        to.kind((*self).into());
+    fn add_to_digest(&self, to: &mut DigestInput<'_>) {
+        to.write_kind((*self).into());
     }
 }
 
 /// The name of a limit or an override.
 impl SnapshotField for String {
-    fn put(&self, to: &mut StateWriter<'_>) {
+    fn write_to(&self, to: &mut StateWriter<'_>) {
         to.short_string(self.as_bytes());
     }
 
-    fn take(from: &mut StateReader<'_>) -> ReadResult<Self> {
-        take_text(from, FULL_NAME_BYTES_MAX)
+    fn read_from(from: &mut StateReader<'_>) -> ReadResult<Self> {
+        read_text(from, FULL_NAME_BYTES_MAX)
     }
 
-    fn hash(&self, to: &mut DigestInput<'_>) {
-        to.bytes(self.as_bytes());
+    fn add_to_digest(&self, to: &mut DigestInput<'_>) {
+        to.write_bytes(self.as_bytes());
     }
 }
 
 impl SnapshotField for Box<LimitFull> {
-    fn put(&self, to: &mut StateWriter<'_>) {
+    fn write_to(&self, to: &mut StateWriter<'_>) {
         to.string(self.counter.as_bytes());
-        self.max.put(to);
-        self.used.put(to);
+        self.max.write_to(to);
+        self.used.write_to(to);
     }
 
-    fn take(from: &mut StateReader<'_>) -> ReadResult<Self> {
+    fn read_from(from: &mut StateReader<'_>) -> ReadResult<Self> {
         Ok(Self::new(LimitFull {
-            counter: Key::copied(take_key(from)?),
-            max: SnapshotField::take(from)?,
-            used: SnapshotField::take(from)?,
+            counter: Key::copied(read_key(from)?),
+            max: SnapshotField::read_from(from)?,
+            used: SnapshotField::read_from(from)?,
         }))
     }
 
-    fn hash(&self, to: &mut DigestInput<'_>) {
-        to.bytes(self.counter.as_bytes());
-        self.max.hash(to);
-        self.used.hash(to);
+    fn add_to_digest(&self, to: &mut DigestInput<'_>) {
+        to.write_bytes(self.counter.as_bytes());
+        self.max.add_to_digest(to);
+        self.used.add_to_digest(to);
     }
 }
 
-pub(super) fn take_text(from: &mut StateReader<'_>, len_max: usize) -> ReadResult<String> {
+pub(super) fn read_text(from: &mut StateReader<'_>, len_max: usize) -> ReadResult<String> {
     let bytes = from.short_string(len_max)?;
     match core::str::from_utf8(bytes) {
         Ok(text) => Ok(text.into()),
-        Err(_) => from.bad(bytes.len(), "a text", 0),
+        Err(_) => from.invalid(bytes.len(), "a text", 0),
     }
 }
 
 impl SnapshotField for Vec<Blocker> {
-    fn put(&self, to: &mut StateWriter<'_>) {
+    fn write_to(&self, to: &mut StateWriter<'_>) {
         let Ok(count) = u8::try_from(self.len()) else {
             panic!("a refusal names few blockers");
         };
         to.u8(count);
         for blocker in self {
-            blocker.fence.put(to);
-            put_mode(to, blocker.mode);
-            blocker.holder.put(to);
-            blocker.delay_ms.put(to);
+            blocker.fence.write_to(to);
+            write_mode(to, blocker.mode);
+            blocker.holder.write_to(to);
+            blocker.delay_ms.write_to(to);
         }
     }
 
-    fn take(from: &mut StateReader<'_>) -> ReadResult<Self> {
+    fn read_from(from: &mut StateReader<'_>) -> ReadResult<Self> {
         let count = from.u8()?;
         if usize::from(count) > BLOCKERS_SHOWN_MAX.max(CYCLE_SHOWN_MAX) {
-            return from.bad(1, "as many blockers as are shown", count.into());
+            return from.invalid(1, "as many blockers as are shown", count.into());
         }
         let blocker = |_| {
             Ok(Blocker {
-                fence: SnapshotField::take(from)?,
-                mode: take_mode(from)?,
-                holder: SnapshotField::take(from)?,
-                delay_ms: SnapshotField::take(from)?,
+                fence: SnapshotField::read_from(from)?,
+                mode: read_mode(from)?,
+                holder: SnapshotField::read_from(from)?,
+                delay_ms: SnapshotField::read_from(from)?,
             })
         };
         (0..count).map(blocker).collect()
     }
 
-    fn hash(&self, to: &mut DigestInput<'_>) {
+    fn add_to_digest(&self, to: &mut DigestInput<'_>) {
         for blocker in self {
-            blocker.holder.hash(to);
-            blocker.fence.hash(to);
-            to.later(9, blocker.delay_ms);
-            to.mode(blocker.mode);
+            blocker.holder.add_to_digest(to);
+            blocker.fence.add_to_digest(to);
+            to.write_extension(9, blocker.delay_ms);
+            to.write_mode(blocker.mode);
         }
     }
 }

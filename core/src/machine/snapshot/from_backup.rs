@@ -10,7 +10,7 @@
 //! A cluster that is founded again without a backup has the same token key, and begins at the first
 //! slot. Its fences follow the clock too, and its sessions are named after its first fence.
 
-use crate::base::hash::{hash64, hash64_after};
+use crate::base::hash::{hash64, hash64_seeded};
 use crate::base::ids::{ClusterId, Fence, SessionId, Slot};
 use crate::base::level::Level;
 use crate::config::SharedConfig;
@@ -58,7 +58,7 @@ impl RestoreTimes {
     /// A number above all that a counter can have reached, which stood at `counted` in the backup.
     /// The first term covers every cluster that began by a correct clock. The second one covers the
     /// backup's own cluster, if that began by a clock that was ahead.
-    fn above(self, counted: u64, a_second: u128) -> Result<u64, RestoreClockError> {
+    fn counter_upper_bound(self, counted: u64, a_second: u128) -> Result<u64, RestoreClockError> {
         let age = self
             .now
             .checked_sub(self.taken)
@@ -82,7 +82,7 @@ impl ClusterId {
     /// with this ID. So the servers of both clusters recognize the relation from the IDs alone.
     #[must_use]
     pub fn successor(self, random: [u8; 8]) -> Self {
-        let link = hash64_after(hash64(&self.0), &random);
+        let link = hash64_seeded(hash64(&self.0), &random);
         let id = u128::from(u64::from_be_bytes(random)) << u64::BITS | u128::from(link);
         Self(id.to_be_bytes())
     }
@@ -102,11 +102,11 @@ impl Machine {
         let floor = self.fence_floor.get();
         let has_fraction = floor.trailing_zeros() < FRACTION_BITS;
         let is_named = self.level >= Level::SENDER_TIME && has_fraction;
-        origin.session(if is_named { floor } else { 0 })
+        origin.session_id(if is_named { floor } else { 0 })
     }
 
     /// The highest fence that any zone has granted.
-    pub fn granted_fence(&self) -> Fence {
+    pub fn highest_granted_fence(&self) -> Fence {
         let of_zones = self.zones.values().map(|zone| zone.fence);
         of_zones.fold(self.fence_floor, Fence::max)
     }
@@ -114,7 +114,7 @@ impl Machine {
     /// The first state of the new cluster with the configuration `genesis`. It has the zones, users,
     /// leases, static locks, limits, items and data of this state, and neither its sessions nor its
     /// waiting claims.
-    pub fn succeeded_by(
+    pub fn into_restored_cluster(
         mut self,
         genesis: &SharedConfig,
         times: RestoreTimes,
@@ -124,8 +124,9 @@ impl Machine {
             "a backup has the whole state"
         );
         self.end_waits_and_sessions();
-        let fence = times.above(self.granted_fence().get(), FENCES_A_SECOND)?;
-        let slot = Slot::new(times.above(self.applied.get(), SLOTS_A_SECOND)?);
+        let fence =
+            times.counter_upper_bound(self.highest_granted_fence().get(), FENCES_A_SECOND)?;
+        let slot = Slot::new(times.counter_upper_bound(self.applied.get(), SLOTS_A_SECOND)?);
         if fence >= FENCES_BELOW || slot >= SLOT_MAX {
             return Err(RestoreClockError::Ahead);
         }
@@ -151,14 +152,14 @@ impl Machine {
         // All of them before any queue is served, so that none is granted.
         let tickets: Vec<_> = self.tickets.iter().map(|(at, _)| at).collect();
         for at in tickets {
-            self.end_ticket(at, Refusal::Cancelled, events);
+            self.refuse_ticket(at, Refusal::Cancelled, events);
         }
-        self.wake(false, events);
-        self.work_off(events);
+        self.serve_marked_locks(false, events);
+        self.run_deferred_work(events);
         let sessions: Vec<_> = self.sessions.iter().map(|(at, _)| at).collect();
         for at in sessions {
             self.end_session(at, SessionEnding::Expired, events);
         }
-        self.users.forget_idle();
+        self.users.remove_idle();
     }
 }

@@ -2,19 +2,19 @@
 //! starts.
 
 use super::primitives::{ReadResult, SnapshotReadError, StateReader, StateWriter};
-use super::search_state::{put_review, take_review};
+use super::search_state::{read_review, write_review};
 use crate::base::ids::{
     Ballot, Boot, Epoch, Fence, NodeId, Round, SessionId, Slot, TicketId, ZoneId,
 };
 use crate::base::level::Level;
-use crate::base::limits::{CONFIG_BYTES_MAX, KILLED_TOLD_MAX};
+use crate::base::limits::{CONFIG_BYTES_MAX, KILLED_SESSIONS_MAX};
 use crate::base::time::ClusterTime;
 use crate::config::SharedConfig;
 use crate::entry::LeadershipStart;
 use crate::machine::access::recheck::RecheckPass;
 use crate::machine::delivery::applied_commands::AppliedCommands;
 use crate::machine::store::records::{DeferredTask, FailoverGrace, Zone};
-use crate::machine::{Machine, SLOT_MAX, u64_of};
+use crate::machine::{Machine, SLOT_MAX, len_to_u64};
 use alloc::collections::VecDeque;
 
 /// The version of the content, its first two bytes. Any change of the format gets a new version,
@@ -31,12 +31,12 @@ pub(super) const VERSION_WITH_USERS: u16 = 11;
 const VERSION_OF_FIRST_LEVEL: u16 = 10;
 /// The bits of a server's applied commands are written in groups of this many words, each with a
 /// mask before it.
-const MASKED: usize = 64;
+const WORDS_PER_MASK: usize = 64;
 /// Marks a pass over the waiting claims, which can only be the first item of work.
 const RECHECK: u8 = 4;
 
 /// The version in which a machine is written.
-pub(super) fn version_of(machine: &Machine) -> u16 {
+pub(super) fn format_version(machine: &Machine) -> u16 {
     if machine.level == Level::FIRST {
         VERSION_OF_FIRST_LEVEL
     } else if machine.level >= Level::SENDER_TIME {
@@ -48,18 +48,18 @@ pub(super) fn version_of(machine: &Machine) -> u16 {
     }
 }
 
-pub(super) fn put_all(to: &mut StateWriter<'_>, machine: &Machine) {
+pub(super) fn write_head(to: &mut StateWriter<'_>, machine: &Machine) {
     let is_first = machine.level == Level::FIRST;
-    to.u16(version_of(machine));
+    to.u16(format_version(machine));
     to.u64(machine.applied.get());
     to.stamp(machine.stamp);
     to.u64(machine.digest);
     to.u64(machine.unreadable);
     to.u64(machine.snapshots.log_bytes());
     to.u64(machine.fence_floor.get());
-    put_start(to, machine.started);
-    put_grace(to, &machine.grace);
-    put_shared(to, &machine.shared);
+    write_start(to, machine.started);
+    write_grace(to, &machine.grace);
+    write_shared(to, &machine.shared);
     if !is_first {
         to.u16(machine.level.get());
     }
@@ -73,23 +73,23 @@ pub(super) fn put_all(to: &mut StateWriter<'_>, machine: &Machine) {
     to.count(machine.command_ids.len());
     for (node, window) in &machine.command_ids {
         to.u64(node.get());
-        put_command_id(to, window, !is_first);
+        write_command_window(to, window, !is_first);
     }
     to.count(usize::from(machine.recheck.is_some()) + machine.work.len());
-    machine.recheck.iter().for_each(|it| put_recheck(to, it));
+    machine.recheck.iter().for_each(|it| write_recheck(to, it));
     for work in machine.work.iter() {
-        put_work(to, machine, *work);
+        write_work(to, machine, *work);
     }
 }
 
-fn put_start(to: &mut StateWriter<'_>, start: LeadershipStart) {
+fn write_start(to: &mut StateWriter<'_>, start: LeadershipStart) {
     to.u64(start.ballot.epoch.get());
     to.u64(start.ballot.round.get());
     to.u64(start.ballot.node.get());
     to.u64(start.slot.get());
 }
 
-fn take_start(from: &mut StateReader<'_>) -> ReadResult<LeadershipStart> {
+fn read_start(from: &mut StateReader<'_>) -> ReadResult<LeadershipStart> {
     let ballot = Ballot {
         epoch: Epoch::new(from.counter()?),
         round: Round::new(from.counter()?),
@@ -99,7 +99,7 @@ fn take_start(from: &mut StateReader<'_>) -> ReadResult<LeadershipStart> {
     Ok(LeadershipStart { ballot, slot })
 }
 
-fn put_grace(to: &mut StateWriter<'_>, grace: &FailoverGrace) {
+fn write_grace(to: &mut StateWriter<'_>, grace: &FailoverGrace) {
     to.stamp(grace.from);
     to.stamp(grace.until);
     to.bool(grace.given.is_some());
@@ -107,7 +107,7 @@ fn put_grace(to: &mut StateWriter<'_>, grace: &FailoverGrace) {
 }
 
 /// Reads the numbers, which come first.
-pub(super) fn take_numbers(from: &mut StateReader<'_>, machine: &mut Machine) -> ReadResult<()> {
+pub(super) fn read_numbers(from: &mut StateReader<'_>, machine: &mut Machine) -> ReadResult<()> {
     let found = from.u16()?;
     if !(VERSION_OF_FIRST_LEVEL..=VERSION).contains(&found) {
         return Err(SnapshotReadError::Version { found });
@@ -115,37 +115,37 @@ pub(super) fn take_numbers(from: &mut StateReader<'_>, machine: &mut Machine) ->
     from.version = found;
     machine.applied = Slot::new(from.u64()?);
     if machine.applied > SLOT_MAX {
-        return from.bad(8, "a slot below 2^51", machine.applied.get());
+        return from.invalid(8, "a slot below 2^51", machine.applied.get());
     }
     machine.stamp = from.stamp()?;
     machine.digest = from.u64()?;
     machine.unreadable = from.counter()?;
     machine.snapshots.log_bytes = from.counter()?;
     machine.fence_floor = Fence::new(from.counter()?);
-    machine.started = take_start(from)?;
+    machine.started = read_start(from)?;
     if machine.started.slot > machine.applied {
-        return from.bad(8, "a slot that was applied", machine.started.slot.get());
+        return from.invalid(8, "a slot that was applied", machine.started.slot.get());
     }
-    machine.grace = take_grace(from)?;
-    machine.shared = take_shared(from)?;
-    machine.level = take_level(from)?;
+    machine.grace = read_grace(from)?;
+    machine.shared = read_shared(from)?;
+    machine.level = read_level(from)?;
     Ok(())
 }
 
-fn take_level(from: &mut StateReader<'_>) -> ReadResult<Level> {
+fn read_level(from: &mut StateReader<'_>) -> ReadResult<Level> {
     if from.version < 11 {
         return Ok(Level::FIRST);
     }
     let number = from.u16()?;
     match Level::new(number).filter(|level| *level > Level::FIRST) {
         Some(level) if (level >= Level::SENDER_TIME) == (from.version >= 13) => Ok(level),
-        Some(_) => from.bad(2, "a level that writes this version", number.into()),
-        None => from.bad(2, "a level that this program supports", number.into()),
+        Some(_) => from.invalid(2, "a level that writes this version", number.into()),
+        None => from.invalid(2, "a level that this program supports", number.into()),
     }
 }
 
 /// A machine outside a cluster, as in tests, has no configuration.
-fn put_shared(to: &mut StateWriter<'_>, shared: &SharedConfig) {
+fn write_shared(to: &mut StateWriter<'_>, shared: &SharedConfig) {
     if shared.members().is_empty() {
         to.long_string(&[]);
     } else {
@@ -153,21 +153,22 @@ fn put_shared(to: &mut StateWriter<'_>, shared: &SharedConfig) {
     }
 }
 
-fn take_shared(from: &mut StateReader<'_>) -> ReadResult<SharedConfig> {
+fn read_shared(from: &mut StateReader<'_>) -> ReadResult<SharedConfig> {
     let bytes = from.long_string(CONFIG_BYTES_MAX)?;
     if bytes.is_empty() {
         return Ok(SharedConfig::default());
     }
     let len = bytes.len();
-    SharedConfig::parse(bytes).or_else(|_| from.bad(len, "a shared configuration", u64_of(len)))
+    SharedConfig::parse(bytes)
+        .or_else(|_| from.invalid(len, "a shared configuration", len_to_u64(len)))
 }
 
-fn take_grace(from: &mut StateReader<'_>) -> ReadResult<FailoverGrace> {
+fn read_grace(from: &mut StateReader<'_>) -> ReadResult<FailoverGrace> {
     let (from_stamp, until) = (from.stamp()?, from.stamp()?);
     let is_given = from.bool()?;
     let given = from.stamp()?;
     if !is_given && given != ClusterTime::ZERO {
-        return from.bad(8, "zero, for no grace was given", given.as_nanos());
+        return from.invalid(8, "zero, for no grace was given", given.as_nanos());
     }
     Ok(FailoverGrace {
         from: from_stamp,
@@ -177,34 +178,34 @@ fn take_grace(from: &mut StateReader<'_>) -> ReadResult<FailoverGrace> {
 }
 
 /// Reads one zone. Zones are ordered by number.
-pub(super) fn take_zone(from: &mut StateReader<'_>, machine: &mut Machine) -> ReadResult<()> {
+pub(super) fn read_zone(from: &mut StateReader<'_>, machine: &mut Machine) -> ReadResult<()> {
     let id = ZoneId::new(from.u32()?);
     if machine.zones.keys().next_back() >= Some(&id) {
-        return from.bad(4, "a zone after the one before", id.get().into());
+        return from.invalid(4, "a zone after the one before", id.get().into());
     }
     let zone = Zone {
         fence: Fence::new(from.counter()?),
-        killed: take_killed(from)?,
+        killed: read_killed_sessions(from)?,
     };
     machine.zones.insert(id, zone);
     Ok(())
 }
 
 /// Reads the last sessions that operators ended.
-fn take_killed(from: &mut StateReader<'_>) -> ReadResult<VecDeque<SessionId>> {
-    let count = from.count(u64_of(KILLED_TOLD_MAX), "as many as are remembered")?;
+fn read_killed_sessions(from: &mut StateReader<'_>) -> ReadResult<VecDeque<SessionId>> {
+    let count = from.count(len_to_u64(KILLED_SESSIONS_MAX), "as many as are remembered")?;
     let killed = (0..count).map(|_| from.u128().map(SessionId::new));
     killed.collect()
 }
 
 /// A zero word of the window takes only a bit in its group's mask.
-fn put_command_id(to: &mut StateWriter<'_>, window: &AppliedCommands, says_silence: bool) {
+fn write_command_window(to: &mut StateWriter<'_>, window: &AppliedCommands, says_silence: bool) {
     to.u64(window.boot.get());
     to.u64(window.highest);
     if says_silence {
         to.bool(window.silent);
     }
-    for words in window.seen.chunks(MASKED) {
+    for words in window.seen.chunks(WORDS_PER_MASK) {
         let marks = (0..).zip(words).filter(|(_, word)| **word != 0);
         to.u64(marks.fold(0, |mask, (bit, _)| mask | 1 << bit));
         let marked = words.iter().filter(|word| **word != 0);
@@ -213,10 +214,13 @@ fn put_command_id(to: &mut StateWriter<'_>, window: &AppliedCommands, says_silen
 }
 
 /// Reads one server's window. Windows are ordered by server number.
-pub(super) fn take_command_id(from: &mut StateReader<'_>, machine: &mut Machine) -> ReadResult<()> {
+pub(super) fn read_command_window(
+    from: &mut StateReader<'_>,
+    machine: &mut Machine,
+) -> ReadResult<()> {
     let node = NodeId::new(from.u64()?);
     if machine.command_ids.keys().next_back() >= Some(&node) {
-        return from.bad(8, "a server after the one before", node.get());
+        return from.invalid(8, "a server after the one before", node.get());
     }
     let mut window = AppliedCommands {
         boot: Boot::new(from.u64()?),
@@ -224,13 +228,13 @@ pub(super) fn take_command_id(from: &mut StateReader<'_>, machine: &mut Machine)
         silent: from.version >= 11 && from.bool()?,
         ..AppliedCommands::default()
     };
-    for words in window.seen.chunks_mut(MASKED) {
+    for words in window.seen.chunks_mut(WORDS_PER_MASK) {
         let mask = from.u64()?;
         for (bit, word) in (0..).zip(words) {
             if mask >> bit & 1 == 1 {
                 *word = from.u64()?;
                 if *word == 0 {
-                    return from.bad(8, "a word that is not zero", 0);
+                    return from.invalid(8, "a word that is not zero", 0);
                 }
             }
         }
@@ -239,24 +243,24 @@ pub(super) fn take_command_id(from: &mut StateReader<'_>, machine: &mut Machine)
     Ok(())
 }
 
-fn put_work(to: &mut StateWriter<'_>, machine: &Machine, work: DeferredTask) {
+fn write_work(to: &mut StateWriter<'_>, machine: &Machine, work: DeferredTask) {
     match work {
         DeferredTask::Queue(queue) => {
             to.u8(1);
-            to.name(queue);
+            to.record_ref(queue);
         }
         DeferredTask::Session(session) => {
             to.u8(2);
-            to.name(session);
+            to.record_ref(session);
         }
         DeferredTask::Review(limit) => {
             to.u8(3);
-            put_review(to, machine, limit);
+            write_review(to, machine, limit);
         }
     }
 }
 
-fn put_recheck(to: &mut StateWriter<'_>, recheck: &RecheckPass) {
+fn write_recheck(to: &mut StateWriter<'_>, recheck: &RecheckPass) {
     to.u8(RECHECK);
     to.bool(recheck.rights);
     to.bool(recheck.servers);
@@ -266,7 +270,7 @@ fn put_recheck(to: &mut StateWriter<'_>, recheck: &RecheckPass) {
     to.bool(recheck.again);
 }
 
-fn take_recheck(from: &mut StateReader<'_>) -> ReadResult<RecheckPass> {
+fn read_recheck(from: &mut StateReader<'_>) -> ReadResult<RecheckPass> {
     Ok(RecheckPass {
         rights: from.bool()?,
         servers: from.bool()?,
@@ -277,16 +281,16 @@ fn take_recheck(from: &mut StateReader<'_>) -> ReadResult<RecheckPass> {
 }
 
 /// Reads one item of pending work. Items are in the order in which they will be done.
-pub(super) fn take_work(from: &mut StateReader<'_>, machine: &mut Machine) -> ReadResult<()> {
+pub(super) fn read_work(from: &mut StateReader<'_>, machine: &mut Machine) -> ReadResult<()> {
     let work = match from.u8()? {
-        1 => DeferredTask::Queue(from.name()?),
-        2 => DeferredTask::Session(from.name()?),
+        1 => DeferredTask::Queue(from.record_ref()?),
+        2 => DeferredTask::Session(from.record_ref()?),
         RECHECK if from.version >= 13 && machine.recheck.is_none() && machine.work.is_empty() => {
-            machine.recheck = Some(take_recheck(from)?);
+            machine.recheck = Some(read_recheck(from)?);
             return Ok(());
         }
-        3 if from.version >= 13 => take_review(from, machine)?,
-        other => return from.bad(1, "a kind of work that this version has", other.into()),
+        3 if from.version >= 13 => read_review(from, machine)?,
+        other => return from.invalid(1, "a kind of work that this version has", other.into()),
     };
     machine.work.push(ZoneId::default(), work);
     Ok(())

@@ -1,11 +1,11 @@
 //! Limits, items, cursors and the locks that indirect claims asked for, as bytes. A cluster without
 //! them writes none of it.
 
-use super::answer_codec::take_text;
+use super::answer_codec::read_text;
 use super::primitives::{ReadResult, StateReader, StateWriter};
-use super::records::{SnapshotRecord, put_parts, take_key, take_parts, take_priority};
-use super::search_state::{put_extension, take_extension};
-use super::validate::{Restorable, ValidationResult, has_zone, there};
+use super::records::{SnapshotRecord, read_key, read_parts, read_priority, write_parts};
+use super::search_state::{read_extension, write_extension};
+use super::validate::{Restorable, ValidationResult, check_zone, ensure};
 use crate::base::ids::{ItemId, ZoneId};
 use crate::base::limits::{
     HOLDER_BYTES_MAX, ITEM_BYTES_MAX, LIMIT_NAME_BYTES_MAX, REASON_BYTES_MAX, SELECTORS_MAX,
@@ -15,7 +15,7 @@ use crate::collections::table::Ref;
 use crate::machine::limit::Limit;
 use crate::machine::store::RoundRobinCursor;
 use crate::machine::work_queue::{Item, ItemFailure, ItemState};
-use crate::machine::{Machine, u64_of};
+use crate::machine::{Machine, len_to_u64};
 use crate::protocol::command::check_limit;
 use crate::protocol::key::{Key, check_name};
 use crate::protocol::limit_group::Group;
@@ -28,40 +28,40 @@ use bytes::Bytes;
 pub(super) const FULL_NAME_BYTES_MAX: usize = 2 * LIMIT_NAME_BYTES_MAX + 1;
 
 impl SnapshotRecord for Limit {
-    fn put(&self, to: &mut StateWriter<'_>) {
+    fn write_to(&self, to: &mut StateWriter<'_>) {
         to.u32(self.zone.get());
         to.short_string(self.name.as_bytes());
         to.string(self.group.as_key().as_bytes());
         to.option(self.max.map(u64::from));
     }
 
-    fn take(from: &mut StateReader<'_>, _: Ref<Self>) -> ReadResult<Self> {
+    fn read_from(from: &mut StateReader<'_>, _: Ref<Self>) -> ReadResult<Self> {
         let narrow = |max| u32::try_from(max).unwrap_or(u32::MAX);
         Ok(Self {
             zone: ZoneId::new(from.u32()?),
-            name: take_text(from, FULL_NAME_BYTES_MAX)?.into(),
-            group: Group::from_key(Key::copied(take_key(from)?)),
+            name: read_text(from, FULL_NAME_BYTES_MAX)?.into(),
+            group: Group::from_key(Key::copied(read_key(from)?)),
             max: from.option()?.map(narrow),
         })
     }
 }
 
 impl Restorable for Limit {
-    fn check(&self, machine: &Machine) -> ValidationResult {
-        has_zone(machine, self.zone)?;
+    fn check_references(&self, machine: &Machine) -> ValidationResult {
+        check_zone(machine, self.zone)?;
         let is_valid = check_limit(&self.name, &self.group, self.max).is_ok();
-        there(is_valid, "a valid limit")
+        ensure(is_valid, "a valid limit")
     }
 }
 
 impl SnapshotRecord for Item {
-    fn put(&self, to: &mut StateWriter<'_>) {
+    fn write_to(&self, to: &mut StateWriter<'_>) {
         to.u64(self.id.get());
         to.u32(self.zone.get());
         to.stamp(self.since);
         to.u64(self.turn);
-        put_extension(to, self);
-        put_failure(to, self.failure.as_deref());
+        write_extension(to, self);
+        write_failure(to, self.failure.as_deref());
         to.u8(self.state.number());
         to.stamp(self.until);
         to.u8(self.priority);
@@ -73,11 +73,11 @@ impl SnapshotRecord for Item {
         to.string(&self.data);
     }
 
-    fn take(from: &mut StateReader<'_>, _: Ref<Self>) -> ReadResult<Self> {
+    fn read_from(from: &mut StateReader<'_>, _: Ref<Self>) -> ReadResult<Self> {
         let expected = "the state of an item, 1 to 5";
         let (id, zone) = (ItemId::new(from.u64()?), ZoneId::new(from.u32()?));
         let (since, turn) = (from.stamp()?, from.u64()?);
-        let (resumed, marks) = take_extension(from)?;
+        let (resumed, marks) = read_extension(from)?;
         Ok(Self {
             id,
             zone,
@@ -85,15 +85,15 @@ impl SnapshotRecord for Item {
             turn,
             resumed,
             marks,
-            failure: take_failure(from)?,
+            failure: read_failure(from)?,
             state: from.one_of(&ItemState::ALL, ItemState::number, expected)?,
             until: from.stamp()?,
-            priority: take_priority(from)?,
+            priority: read_priority(from)?,
             attempts: from.u32()?,
             attempts_max: from.u32()?,
             retries_last: from.bool()?,
             is_replaced: from.bool()?,
-            channel: Key::copied(take_key(from)?),
+            channel: Key::copied(read_key(from)?),
             data: Bytes::copy_from_slice(from.string(ITEM_BYTES_MAX)?),
         })
     }
@@ -102,7 +102,7 @@ impl SnapshotRecord for Item {
 /// Stands before the state of an item with a failed attempt.
 const FAILURE: u8 = 10;
 
-fn put_failure(to: &mut StateWriter<'_>, failure: Option<&ItemFailure>) {
+fn write_failure(to: &mut StateWriter<'_>, failure: Option<&ItemFailure>) {
     if let Some(failure) = failure {
         to.u8(FAILURE);
         to.short_string(&failure.worker);
@@ -114,27 +114,27 @@ fn put_failure(to: &mut StateWriter<'_>, failure: Option<&ItemFailure>) {
     }
 }
 
-fn take_failure(from: &mut StateReader<'_>) -> ReadResult<Option<Box<ItemFailure>>> {
-    let start = from.at();
+fn read_failure(from: &mut StateReader<'_>) -> ReadResult<Option<Box<ItemFailure>>> {
+    let start = from.offset();
     if from.u8()? != FAILURE || from.version < 13 {
-        from.back_to(start);
+        from.rewind_to(start);
         return Ok(None);
     }
     let worker = from.short_string(HOLDER_BYTES_MAX)?;
     let status = from.bool()?.then(|| from.u32()).transpose()?;
-    let reason = take_text(from, REASON_BYTES_MAX)?;
+    let reason = read_text(from, REASON_BYTES_MAX)?;
     let failure = ItemFailure::new(worker, status.map(u32::cast_signed), &reason);
     Ok(Some(Box::new(failure)))
 }
 
 impl Restorable for Item {
-    fn check(&self, machine: &Machine) -> ValidationResult {
-        has_zone(machine, self.zone)?;
-        there(self.channel.check_channel().is_ok(), "a valid channel")?;
+    fn check_references(&self, machine: &Machine) -> ValidationResult {
+        check_zone(machine, self.zone)?;
+        ensure(self.channel.check_channel().is_ok(), "a valid channel")?;
         let has_end = self.until > ClusterTime::ZERO;
-        there(has_end == self.state.is_timed(), "an end of a timed state")?;
+        ensure(has_end == self.state.is_timed(), "an end of a timed state")?;
         let may_be_replaced = self.state == ItemState::Taken;
-        there(
+        ensure(
             may_be_replaced || !self.is_replaced,
             "a worker of a replaced item",
         )
@@ -142,7 +142,7 @@ impl Restorable for Item {
 }
 
 impl SnapshotRecord for RoundRobinCursor {
-    fn put(&self, to: &mut StateWriter<'_>) {
+    fn write_to(&self, to: &mut StateWriter<'_>) {
         to.u32(self.zone.get());
         to.short_string(self.queue.as_bytes());
         to.count(self.last.len());
@@ -152,10 +152,10 @@ impl SnapshotRecord for RoundRobinCursor {
         }
     }
 
-    fn take(from: &mut StateReader<'_>, _: Ref<Self>) -> ReadResult<Self> {
+    fn read_from(from: &mut StateReader<'_>, _: Ref<Self>) -> ReadResult<Self> {
         let zone = ZoneId::new(from.u32()?);
-        let queue = take_text(from, LIMIT_NAME_BYTES_MAX)?.into();
-        let count = from.count(u64_of(SELECTORS_MAX), "at most 256 round robins")?;
+        let queue = read_text(from, LIMIT_NAME_BYTES_MAX)?.into();
+        let count = from.count(len_to_u64(SELECTORS_MAX), "at most 256 round robins")?;
         let last = (0..count).map(|_| Ok((from.u64()?, from.u64()?)));
         let last = last.collect::<ReadResult<_>>()?;
         Ok(Self { zone, queue, last })
@@ -163,34 +163,34 @@ impl SnapshotRecord for RoundRobinCursor {
 }
 
 impl Restorable for RoundRobinCursor {
-    fn check(&self, machine: &Machine) -> ValidationResult {
-        has_zone(machine, self.zone)?;
-        there(check_name(&self.queue).is_ok(), "the name of a queue")
+    fn check_references(&self, machine: &Machine) -> ValidationResult {
+        check_zone(machine, self.zone)?;
+        ensure(check_name(&self.queue).is_ok(), "the name of a queue")
     }
 }
 
 /// Stands before the kind of an indirect claim's ticket.
 const INDIRECT: u8 = 9;
 
-pub(super) fn put_asked(to: &mut StateWriter<'_>, asked: Option<&LockSet>) {
+pub(super) fn write_requested_locks(to: &mut StateWriter<'_>, asked: Option<&LockSet>) {
     if let Some(asked) = asked {
         to.u8(INDIRECT);
         let mut parts: Vec<&Part> = asked.iter().collect();
         parts.sort_by_key(|part| &part.key);
-        put_parts(to, parts.len(), parts.into_iter());
+        write_parts(to, parts.len(), parts.into_iter());
     }
 }
 
 /// The locks that an indirect claim asked for, if `kind` announces them, and the kind that follows.
-pub(super) fn take_asked(
+pub(super) fn read_requested_locks(
     from: &mut StateReader<'_>,
     kind: u8,
 ) -> ReadResult<(Option<Box<LockSet>>, u8)> {
     if kind != INDIRECT || from.version < 11 {
         return Ok((None, kind));
     }
-    match LockSet::new(take_parts(from)?) {
+    match LockSet::new(read_parts(from)?) {
         Ok(asked) => Ok((Some(Box::new(asked)), from.u8()?)),
-        Err(_) => from.bad(0, "the keys of one claim", 0),
+        Err(_) => from.invalid(0, "the keys of one claim", 0),
     }
 }

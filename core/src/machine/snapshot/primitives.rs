@@ -4,7 +4,7 @@
 use crate::base::ids::{Boot, NodeId};
 use crate::base::time::ClusterTime;
 use crate::collections::table::Ref;
-use crate::machine::u64_of;
+use crate::machine::len_to_u64;
 use crate::protocol::command::CommandId;
 use alloc::vec::Vec;
 
@@ -75,11 +75,11 @@ impl StateWriter<'_> {
         self.u32(count);
     }
 
-    pub(super) fn name<T>(&mut self, at: Ref<T>) {
+    pub(super) fn record_ref<T>(&mut self, at: Ref<T>) {
         self.u32(at.raw());
     }
 
-    pub(super) fn name_or_none<T>(&mut self, at: Option<Ref<T>>) {
+    pub(super) fn optional_ref<T>(&mut self, at: Option<Ref<T>>) {
         self.u32(at.map_or(0, Ref::raw));
     }
 
@@ -127,28 +127,32 @@ impl<'a> StateReader<'a> {
     }
 
     /// The number of bytes that were read.
-    pub(super) const fn at(&self) -> usize {
+    pub(super) const fn offset(&self) -> usize {
         self.at
     }
 
     /// The number of bytes that are left.
-    pub(super) const fn left(&self) -> usize {
+    pub(super) const fn remaining(&self) -> usize {
         self.bytes.len() - self.at
     }
 
     /// Goes back to the position `at`.
-    pub(super) fn back_to(&mut self, at: usize) {
+    pub(super) fn rewind_to(&mut self, at: usize) {
         assert!(at <= self.at, "only what was taken is given back");
         self.at = at;
     }
 
-    /// Skips the rest.
-    pub(super) const fn skip(&mut self) {
+    pub(super) const fn skip_rest(&mut self) {
         self.at = self.bytes.len();
     }
 
     /// Reports that the last `len` bytes are not valid.
-    pub(super) fn bad<T>(&self, len: usize, expected: &'static str, found: u64) -> ReadResult<T> {
+    pub(super) fn invalid<T>(
+        &self,
+        len: usize,
+        expected: &'static str,
+        found: u64,
+    ) -> ReadResult<T> {
         let at = self.at.saturating_sub(len);
         Err(SnapshotReadError::Bad {
             at,
@@ -173,7 +177,7 @@ impl<'a> StateReader<'a> {
         match self.u8()? {
             0 => Ok(false),
             1 => Ok(true),
-            other => self.bad(1, "0 or 1", other.into()),
+            other => self.invalid(1, "0 or 1", other.into()),
         }
     }
 
@@ -181,7 +185,7 @@ impl<'a> StateReader<'a> {
         let is_some = self.bool()?;
         let number = self.u64()?;
         if !is_some && number != 0 {
-            return self.bad(8, "zero, for there is none", number);
+            return self.invalid(8, "zero, for there is none", number);
         }
         Ok(is_some.then_some(number))
     }
@@ -201,7 +205,7 @@ impl<'a> StateReader<'a> {
         if number >> 63 == 0 {
             Ok(number)
         } else {
-            self.bad(8, "a counter below 2^63", number)
+            self.invalid(8, "a counter below 2^63", number)
         }
     }
 
@@ -209,7 +213,7 @@ impl<'a> StateReader<'a> {
     pub(super) fn count(&mut self, max: u64, expected: &'static str) -> ReadResult<u32> {
         match self.u32()? {
             count if u64::from(count) <= max => Ok(count),
-            count => self.bad(4, expected, count.into()),
+            count => self.invalid(4, expected, count.into()),
         }
     }
 
@@ -222,39 +226,44 @@ impl<'a> StateReader<'a> {
     ) -> ReadResult<T> {
         let number = self.u8()?;
         let found = all.iter().copied().find(|one| number_of(*one) == number);
-        found.map_or_else(|| self.bad(1, expected, number.into()), Ok)
+        found.map_or_else(|| self.invalid(1, expected, number.into()), Ok)
     }
 
-    pub(super) fn name_or_none<T>(&mut self) -> ReadResult<Option<Ref<T>>> {
+    pub(super) fn optional_ref<T>(&mut self) -> ReadResult<Option<Ref<T>>> {
         self.u32().map(Ref::from_raw)
     }
 
-    pub(super) fn name<T>(&mut self) -> ReadResult<Ref<T>> {
-        match self.name_or_none()? {
+    pub(super) fn record_ref<T>(&mut self) -> ReadResult<Ref<T>> {
+        match self.optional_ref()? {
             Some(at) => Ok(at),
-            None => self.bad(4, "the name of a record", 0),
+            None => self.invalid(4, "the name of a record", 0),
         }
     }
 
     pub(super) fn short_string(&mut self, len_max: usize) -> ReadResult<&'a [u8]> {
         let len = self.u8()?;
-        self.checked(len.into(), 1, len_max)
+        self.bounded_slice(len.into(), 1, len_max)
     }
 
     pub(super) fn string(&mut self, len_max: usize) -> ReadResult<&'a [u8]> {
         let len = self.u16()?;
-        self.checked(len.into(), 2, len_max)
+        self.bounded_slice(len.into(), 2, len_max)
     }
 
     pub(super) fn long_string(&mut self, len_max: usize) -> ReadResult<&'a [u8]> {
         let len = self.u32()?;
         let len = usize::try_from(len).unwrap_or(usize::MAX);
-        self.checked(len, 4, len_max)
+        self.bounded_slice(len, 4, len_max)
     }
 
-    fn checked(&mut self, len: usize, len_bytes: usize, len_max: usize) -> ReadResult<&'a [u8]> {
+    fn bounded_slice(
+        &mut self,
+        len: usize,
+        len_bytes: usize,
+        len_max: usize,
+    ) -> ReadResult<&'a [u8]> {
         if len > len_max {
-            return self.bad(len_bytes, "a length within its limit", u64_of(len));
+            return self.invalid(len_bytes, "a length within its limit", len_to_u64(len));
         }
         self.slice(len)
     }

@@ -7,7 +7,7 @@ use alloc::collections::BTreeSet;
 
 impl Machine {
     /// A part comes after those that it adds itself to.
-    pub(super) fn rebuild(&mut self) -> Result<(), Violation> {
+    pub(super) fn rebuild_derived(&mut self) -> Result<(), Violation> {
         self.locks.rebuild()?;
         self.metadata.rebuild()?;
         self.requests.rebuild()?;
@@ -30,10 +30,10 @@ impl Machine {
         for work in self.work.iter() {
             let is_due_once = match work {
                 DeferredTask::Queue(at) => {
-                    self.queues.peek(*at).is_some() && !self.queues.set_in_work(*at, true)
+                    self.queues.try_at(*at).is_some() && !self.queues.set_deferred(*at, true)
                 }
                 DeferredTask::Session(at) => {
-                    let session = self.sessions.peek(*at);
+                    let session = self.sessions.try_at(*at);
                     session.is_some_and(|session| session.ending.is_some()) && over.insert(at.raw())
                 }
                 DeferredTask::Review(limit) => self.reviews.get(*limit).is_some(),
@@ -42,7 +42,7 @@ impl Machine {
                 return Err(Violation("what is left to do is there, and listed once"));
             }
         }
-        self.regroup_work();
+        self.regroup_deferred_work();
         Ok(())
     }
 }

@@ -3,9 +3,9 @@
 //!
 //! The numbers of the kinds must never change. `tests/vectors/snapshot.txt` holds golden bytes.
 
-use super::limits_and_items::{put_asked, take_asked};
+use super::limits_and_items::{read_requested_locks, write_requested_locks};
 use super::primitives::{ReadResult, StateReader, StateWriter};
-use super::users::{put_user, take_user};
+use super::users::{read_user, write_user};
 use crate::base::ids::{Fence, RequestId, RequestSeq, TicketId, Version, ZoneId};
 use crate::base::limits::{
     ANSWERED_MAX, CLAIM_KEYS_MAX, HOLDER_BYTES_MAX, KEY_BYTES_MAX, LOCK_DELAY_MS_MAX, PERMITS_MAX,
@@ -15,6 +15,7 @@ use crate::base::time::ClusterTime;
 use crate::collections::ring::RingLinks;
 use crate::collections::table::Ref;
 use crate::machine::delivery::waiter_presence::{PresenceState, SERVERS_MAX, WaiterPresence};
+use crate::machine::len_to_u64;
 use crate::machine::store::holder_counts::{HolderCounts, PackedMode};
 use crate::machine::store::queue_tree::TreeLinks;
 use crate::machine::store::records::{
@@ -22,7 +23,6 @@ use crate::machine::store::records::{
     LockMetadata, QueueEntry, RequestOutcome, Requester, Revocation, Ticket, TicketAction,
     WaitQueue,
 };
-use crate::machine::u64_of;
 use crate::protocol::command::{CommandId, Lifetime, Mode};
 use crate::protocol::key::Key;
 use crate::protocol::lock_set::Part;
@@ -32,43 +32,43 @@ use alloc::vec::Vec;
 
 /// A table's record, as bytes.
 pub(super) trait SnapshotRecord: Sized {
-    fn put(&self, to: &mut StateWriter<'_>);
+    fn write_to(&self, to: &mut StateWriter<'_>);
 
     /// Reads the record for the slot `at`. Its references are not checked.
-    fn take(from: &mut StateReader<'_>, at: Ref<Self>) -> ReadResult<Self>;
+    fn read_from(from: &mut StateReader<'_>, at: Ref<Self>) -> ReadResult<Self>;
 }
 
 /// Only the capacity of permits, which cannot be computed. Zero means a lock that is shared by
 /// modes.
 impl SnapshotRecord for HolderCounts {
-    fn put(&self, to: &mut StateWriter<'_>) {
+    fn write_to(&self, to: &mut StateWriter<'_>) {
         to.u32(match self {
             Self::Modes(_) => 0,
             Self::Permits { capacity, .. } => *capacity,
         });
     }
 
-    fn take(from: &mut StateReader<'_>, _: Ref<Self>) -> ReadResult<Self> {
+    fn read_from(from: &mut StateReader<'_>, _: Ref<Self>) -> ReadResult<Self> {
         match from.u32()? {
-            0 => Ok(Self::beside(false)),
-            capacity if capacity <= PERMITS_MAX => Ok(Self::of_permits(capacity)),
-            other => from.bad(4, "a capacity up to 2^30", other.into()),
+            0 => Ok(Self::for_modes(false)),
+            capacity if capacity <= PERMITS_MAX => Ok(Self::for_permits(capacity)),
+            other => from.invalid(4, "a capacity up to 2^30", other.into()),
         }
     }
 }
 
 impl SnapshotRecord for Lock {
-    fn put(&self, to: &mut StateWriter<'_>) {
+    fn write_to(&self, to: &mut StateWriter<'_>) {
         to.u32(self.zone.get());
-        to.name_or_none(self.counts);
+        to.optional_ref(self.counts);
         to.string(&self.key);
     }
 
-    fn take(from: &mut StateReader<'_>, _: Ref<Self>) -> ReadResult<Self> {
+    fn read_from(from: &mut StateReader<'_>, _: Ref<Self>) -> ReadResult<Self> {
         let zone = ZoneId::new(from.u32()?);
-        let counts = from.name_or_none()?;
+        let counts = from.optional_ref()?;
         Ok(Self {
-            key: take_key(from)?.into(),
+            key: read_key(from)?.into(),
             zone,
             holders: None,
             queue: None,
@@ -78,17 +78,17 @@ impl SnapshotRecord for Lock {
 }
 
 impl SnapshotRecord for WaitQueue {
-    fn put(&self, to: &mut StateWriter<'_>) {
-        to.name(self.lock);
+    fn write_to(&self, to: &mut StateWriter<'_>) {
+        to.record_ref(self.lock);
     }
 
-    fn take(from: &mut StateReader<'_>, _: Ref<Self>) -> ReadResult<Self> {
-        from.name().map(Self::empty)
+    fn read_from(from: &mut StateReader<'_>, _: Ref<Self>) -> ReadResult<Self> {
+        from.record_ref().map(Self::empty)
     }
 }
 
 impl SnapshotRecord for LockMetadata {
-    fn put(&self, to: &mut StateWriter<'_>) {
+    fn write_to(&self, to: &mut StateWriter<'_>) {
         to.u32(self.zone.get());
         to.u64(self.version.get());
         to.u64(self.fence.get());
@@ -97,78 +97,78 @@ impl SnapshotRecord for LockMetadata {
         texts.iter().for_each(|text| to.string(text));
     }
 
-    fn take(from: &mut StateReader<'_>, _: Ref<Self>) -> ReadResult<Self> {
+    fn read_from(from: &mut StateReader<'_>, _: Ref<Self>) -> ReadResult<Self> {
         Ok(Self {
             zone: ZoneId::new(from.u32()?),
             version: Version::new(from.u64()?),
             fence: Fence::new(from.u64()?),
             gate: Fence::new(from.counter()?),
-            key: take_key(from)?.into(),
+            key: read_key(from)?.into(),
             value: from.string(VALUE_BYTES_MAX)?.into(),
-            labels: take_tags(from)?.into(),
-            taints: take_tags(from)?.into(),
+            labels: read_tags(from)?.into(),
+            taints: read_tags(from)?.into(),
         })
     }
 }
 
 /// Reads typed pairs in canonical form; may be empty.
-pub(super) fn take_tags<'a>(from: &mut StateReader<'a>) -> ReadResult<&'a [u8]> {
+pub(super) fn read_tags<'a>(from: &mut StateReader<'a>) -> ReadResult<&'a [u8]> {
     let tags = from.string(TAGS_BYTES_MAX)?;
     if Tags::check(tags).is_err() {
-        let len = u64_of(tags.len());
-        return from.bad(tags.len(), "canonical pairs of this many bytes", len);
+        let len = len_to_u64(tags.len());
+        return from.invalid(tags.len(), "canonical pairs of this many bytes", len);
     }
     Ok(tags)
 }
 
-pub(super) fn take_key<'a>(from: &mut StateReader<'a>) -> ReadResult<&'a [u8]> {
+pub(super) fn read_key<'a>(from: &mut StateReader<'a>) -> ReadResult<&'a [u8]> {
     let key = from.string(KEY_BYTES_MAX)?;
     if Key::check(key).is_err() {
-        let len = u64_of(key.len());
-        return from.bad(key.len(), "a canonical key of this many bytes", len);
+        let len = len_to_u64(key.len());
+        return from.invalid(key.len(), "a canonical key of this many bytes", len);
     }
     Ok(key)
 }
 
 impl SnapshotRecord for KeyedRequest {
-    fn put(&self, to: &mut StateWriter<'_>) {
+    fn write_to(&self, to: &mut StateWriter<'_>) {
         to.u32(self.zone.get());
         to.u128(self.id.get());
         to.u64(self.hash);
         to.stamp(self.forget_at);
-        self.outcome.put(to);
+        self.outcome.write_to(to);
     }
 
-    fn take(from: &mut StateReader<'_>, _: Ref<Self>) -> ReadResult<Self> {
+    fn read_from(from: &mut StateReader<'_>, _: Ref<Self>) -> ReadResult<Self> {
         Ok(Self {
             zone: ZoneId::new(from.u32()?),
             id: RequestId::new(from.u128()?),
             hash: from.u64()?,
             forget_at: from.stamp()?,
-            outcome: RequestOutcome::take(from)?,
+            outcome: RequestOutcome::read_from(from)?,
         })
     }
 }
 
 impl SnapshotRecord for Grant {
-    fn put(&self, to: &mut StateWriter<'_>) {
+    fn write_to(&self, to: &mut StateWriter<'_>) {
         to.u64(self.fence.get());
         to.stamp(self.since);
         to.u32(self.zone.get());
-        to.name_or_none(self.request);
+        to.optional_ref(self.request);
         to.u32(self.entered.into());
         to.u16(self.delay_ms);
         to.short_string(&self.holder);
-        put_user(to, self.user);
-        put_state(to, &self.state);
+        write_user(to, self.user);
+        write_grant_state(to, &self.state);
     }
 
-    fn take(from: &mut StateReader<'_>, at: Ref<Self>) -> ReadResult<Self> {
+    fn read_from(from: &mut StateReader<'_>, at: Ref<Self>) -> ReadResult<Self> {
         let (fence, since) = (Fence::new(from.u64()?), from.stamp()?);
-        let (zone, request) = (ZoneId::new(from.u32()?), from.name_or_none()?);
-        let (entered, delay_ms) = (take_entered(from)?, take_delay(from)?);
+        let (zone, request) = (ZoneId::new(from.u32()?), from.optional_ref()?);
+        let (entered, delay_ms) = (read_reentry_count(from)?, read_delay(from)?);
         let holder = from.short_string(HOLDER_BYTES_MAX)?.into();
-        let (user, number) = take_user(from)?;
+        let (user, number) = read_user(from)?;
         Ok(Self {
             fence,
             since,
@@ -179,18 +179,18 @@ impl SnapshotRecord for Grant {
             delay_ms,
             holder,
             user,
-            state: take_state(number, from, at)?,
+            state: read_grant_state(number, from, at)?,
         })
     }
 }
 
-fn put_state(to: &mut StateWriter<'_>, state: &GrantState) {
+fn write_grant_state(to: &mut StateWriter<'_>, state: &GrantState) {
     match state {
-        GrantState::Held(expiry) => put_expiry(to, expiry),
+        GrantState::Held(expiry) => write_expiry(to, expiry),
         GrantState::Told(told) => {
             to.u8(8);
-            put_command_ids(to, &told.requests);
-            put_expiry(to, &told.expiry);
+            write_command_ids(to, &told.requests);
+            write_expiry(to, &told.expiry);
         }
         GrantState::Lost { until } => {
             to.u8(4);
@@ -199,12 +199,12 @@ fn put_state(to: &mut StateWriter<'_>, state: &GrantState) {
         GrantState::Revoked(revoked) => {
             to.u8(5);
             to.stamp(revoked.until);
-            put_expiry(to, &revoked.expiry);
+            write_expiry(to, &revoked.expiry);
         }
     }
 }
 
-fn put_expiry(to: &mut StateWriter<'_>, expiry: &Expiry) {
+fn write_expiry(to: &mut StateWriter<'_>, expiry: &Expiry) {
     match expiry {
         Expiry::Lease(lease) => {
             to.u8(if lease.renewal.is_some() { 9 } else { 1 });
@@ -216,7 +216,7 @@ fn put_expiry(to: &mut StateWriter<'_>, expiry: &Expiry) {
         }
         Expiry::Session { session, .. } => {
             to.u8(2);
-            to.name(*session);
+            to.record_ref(*session);
         }
         Expiry::Static {
             until: ClusterTime::MAX,
@@ -228,7 +228,11 @@ fn put_expiry(to: &mut StateWriter<'_>, expiry: &Expiry) {
     }
 }
 
-fn take_state(kind: u8, from: &mut StateReader<'_>, at: Ref<Grant>) -> ReadResult<GrantState> {
+fn read_grant_state(
+    kind: u8,
+    from: &mut StateReader<'_>,
+    at: Ref<Grant>,
+) -> ReadResult<GrantState> {
     Ok(match kind {
         4 => GrantState::Lost {
             until: from.stamp()?,
@@ -236,9 +240,9 @@ fn take_state(kind: u8, from: &mut StateReader<'_>, at: Ref<Grant>) -> ReadResul
         5 => {
             let until = from.stamp()?;
             let number = from.u8()?;
-            let expiry = take_expiry(number, from, at)?;
+            let expiry = read_expiry(number, from, at)?;
             if matches!(expiry, Expiry::Static { .. }) {
-                return from.bad(
+                return from.invalid(
                     1,
                     "the term of a lease or session, 1, 2 or 9",
                     number.into(),
@@ -247,19 +251,19 @@ fn take_state(kind: u8, from: &mut StateReader<'_>, at: Ref<Grant>) -> ReadResul
             GrantState::Revoked(Box::new(Revocation { until, expiry }))
         }
         8 if from.version >= 11 => {
-            let requests = take_command_ids(from, ANSWERED_MAX)?;
+            let requests = read_command_ids(from, ANSWERED_MAX)?;
             let number = from.u8()?;
-            let expiry = take_expiry(number, from, at)?;
+            let expiry = read_expiry(number, from, at)?;
             if !matches!(expiry, Expiry::Static { .. }) {
-                return from.bad(1, "the term of a static grant, 3 or 6", number.into());
+                return from.invalid(1, "the term of a static grant, 3 or 6", number.into());
             }
             GrantState::Told(Box::new(GrantDelivery { expiry, requests }))
         }
-        number => GrantState::Held(take_expiry(number, from, at)?),
+        number => GrantState::Held(read_expiry(number, from, at)?),
     })
 }
 
-fn take_expiry(number: u8, from: &mut StateReader<'_>, at: Ref<Grant>) -> ReadResult<Expiry> {
+fn read_expiry(number: u8, from: &mut StateReader<'_>, at: Ref<Grant>) -> ReadResult<Expiry> {
     Ok(match number {
         1 | 9 if number == 1 || from.version >= 13 => Expiry::Lease(Lease {
             deadline: from.stamp()?,
@@ -267,85 +271,85 @@ fn take_expiry(number: u8, from: &mut StateReader<'_>, at: Ref<Grant>) -> ReadRe
             renewal: (number == 9).then(|| from.u32()).transpose()?,
         }),
         2 => Expiry::Session {
-            session: from.name()?,
-            beside: RingLinks::alone(at),
+            session: from.record_ref()?,
+            beside: RingLinks::unlinked(at),
         },
         3 => Expiry::Static {
             until: ClusterTime::MAX,
         },
         6 => match from.stamp()? {
-            ClusterTime::MAX => return from.bad(8, "the end of a lock that has one", u64::MAX),
+            ClusterTime::MAX => return from.invalid(8, "the end of a lock that has one", u64::MAX),
             until => Expiry::Static { until },
         },
-        other => return from.bad(1, "a grant's term, 1 to 6, 8 or 9", other.into()),
+        other => return from.invalid(1, "a grant's term, 1 to 6, 8 or 9", other.into()),
     })
 }
 
-fn take_entered(from: &mut StateReader<'_>) -> ReadResult<u16> {
+fn read_reentry_count(from: &mut StateReader<'_>) -> ReadResult<u16> {
     let entered = from.u32()?;
     u16::try_from(entered)
-        .or_else(|_| from.bad(4, "as often as a grant is entered", entered.into()))
+        .or_else(|_| from.invalid(4, "as often as a grant is entered", entered.into()))
 }
 
-fn take_delay(from: &mut StateReader<'_>) -> ReadResult<u16> {
+fn read_delay(from: &mut StateReader<'_>) -> ReadResult<u16> {
     let delay_ms = from.u16()?;
     if u64::from(delay_ms) > LOCK_DELAY_MS_MAX {
-        return from.bad(2, "a lock delay of at most 60 s", delay_ms.into());
+        return from.invalid(2, "a lock delay of at most 60 s", delay_ms.into());
     }
     Ok(delay_ms)
 }
 
-pub(super) fn take_priority(from: &mut StateReader<'_>) -> ReadResult<u8> {
+pub(super) fn read_priority(from: &mut StateReader<'_>) -> ReadResult<u8> {
     match from.u8()? {
         priority if priority <= PRIORITY_MAX => Ok(priority),
-        other => from.bad(1, "a priority, 0 to 9", other.into()),
+        other => from.invalid(1, "a priority, 0 to 9", other.into()),
     }
 }
 
 impl SnapshotRecord for Hold {
-    fn put(&self, to: &mut StateWriter<'_>) {
-        to.name(self.grant);
-        to.name(self.lock);
+    fn write_to(&self, to: &mut StateWriter<'_>) {
+        to.record_ref(self.grant);
+        to.record_ref(self.lock);
         to.u32(self.packed_mode.raw());
     }
 
-    fn take(from: &mut StateReader<'_>, at: Ref<Self>) -> ReadResult<Self> {
+    fn read_from(from: &mut StateReader<'_>, at: Ref<Self>) -> ReadResult<Self> {
         Ok(Self {
-            grant: from.name()?,
-            lock: from.name()?,
-            beside: RingLinks::alone(at),
+            grant: from.record_ref()?,
+            lock: from.record_ref()?,
+            beside: RingLinks::unlinked(at),
             next: None,
-            packed_mode: take_packed_mode(from)?,
+            packed_mode: read_packed_mode(from)?,
         })
     }
 }
 
 impl SnapshotRecord for QueueEntry {
-    fn put(&self, to: &mut StateWriter<'_>) {
-        to.name(self.ticket);
-        to.name(self.queue);
+    fn write_to(&self, to: &mut StateWriter<'_>) {
+        to.record_ref(self.ticket);
+        to.record_ref(self.queue);
         to.u32(self.packed_mode.raw());
     }
 
-    fn take(from: &mut StateReader<'_>, _: Ref<Self>) -> ReadResult<Self> {
+    fn read_from(from: &mut StateReader<'_>, _: Ref<Self>) -> ReadResult<Self> {
         Ok(Self {
-            ticket: from.name()?,
-            queue: from.name()?,
-            node: TreeLinks::alone(),
+            ticket: from.record_ref()?,
+            queue: from.record_ref()?,
+            node: TreeLinks::unlinked(),
             next: None,
-            packed_mode: take_packed_mode(from)?,
+            packed_mode: read_packed_mode(from)?,
             old: None,
         })
     }
 }
 
 impl SnapshotRecord for Ticket {
-    fn put(&self, to: &mut StateWriter<'_>) {
+    fn write_to(&self, to: &mut StateWriter<'_>) {
         to.u64(self.id.get());
         to.u32(self.zone.get());
         let plain = GrantOptions::plain();
         let options = self.options().unwrap_or(&plain);
-        put_life(to, options.life);
+        write_lifetime(to, options.life);
         to.short_string(&options.holder);
         to.stamp(self.since);
         to.stamp(self.deadline);
@@ -354,39 +358,39 @@ impl SnapshotRecord for Ticket {
         to.u16(options.delay_ms);
         to.u8(options.priority);
         to.bool(options.any);
-        to.name_or_none(self.converts());
-        put_user(to, self.user());
-        put_asked(to, self.asked());
-        put_value(to, options.value.as_deref());
+        to.optional_ref(self.converted_grant());
+        write_user(to, self.user());
+        write_requested_locks(to, self.requested_locks());
+        write_value(to, options.value.as_deref());
         // Claims of the first level have no `callers`, and keep their old format.
         let known = if self.callers.is_some() { 3 } else { 0 };
         match &self.requester {
             Requester::Anonymous => to.u8(1 + known),
             Requester::Key(request) => {
                 to.u8(2 + known);
-                to.name(*request);
+                to.record_ref(*request);
             }
             Requester::Session { session, seq, .. } => {
                 to.u8(3 + known);
-                to.name(*session);
+                to.record_ref(*session);
                 to.u64(seq.get());
             }
         }
         if let Some(callers) = &self.callers {
-            put_callers(to, callers);
+            write_presence(to, callers);
         }
     }
 
-    fn take(from: &mut StateReader<'_>, at: Ref<Self>) -> ReadResult<Self> {
+    fn read_from(from: &mut StateReader<'_>, at: Ref<Self>) -> ReadResult<Self> {
         let (id, zone) = (TicketId::new(from.u64()?), ZoneId::new(from.u32()?));
-        let (life, holder) = (take_life(from)?, from.short_string(HOLDER_BYTES_MAX)?);
+        let (life, holder) = (read_lifetime(from)?, from.short_string(HOLDER_BYTES_MAX)?);
         let (since, deadline) = (from.stamp()?, from.stamp()?);
         let (offered, reentrant) = (from.bool()?, from.bool()?);
-        let (delay_ms, priority) = (take_delay(from)?, take_priority(from)?);
-        let (any, converts) = (from.bool()?, from.name_or_none()?);
-        let (user, requester) = take_user(from)?;
-        let (asked, requester) = take_asked(from, requester)?;
-        let (value, requester) = take_value(from, requester)?;
+        let (delay_ms, priority) = (read_delay(from)?, read_priority(from)?);
+        let (any, converts) = (from.bool()?, from.optional_ref()?);
+        let (user, requester) = read_user(from)?;
+        let (asked, requester) = read_requested_locks(from, requester)?;
+        let (value, requester) = read_value(from, requester)?;
         let options = GrantOptions {
             life,
             holder: holder.into(),
@@ -399,20 +403,20 @@ impl SnapshotRecord for Ticket {
             user,
         };
         if converts.is_some() && options != GrantOptions::plain() {
-            return from.bad(4, "none, since a conversion has the values of its grant", 1);
+            return from.invalid(4, "none, since a conversion has the values of its grant", 1);
         }
         let is_known = from.version >= 11 && matches!(requester, 4..=6);
         let requester = match if is_known { requester - 3 } else { requester } {
             1 => Requester::Anonymous,
-            2 => Requester::Key(from.name()?),
+            2 => Requester::Key(from.record_ref()?),
             3 => Requester::Session {
-                session: from.name()?,
+                session: from.record_ref()?,
                 seq: RequestSeq::new(from.u64()?),
-                beside: RingLinks::alone(at),
+                beside: RingLinks::unlinked(at),
             },
-            other => return from.bad(1, "whose ticket, 1 to 6", other.into()),
+            other => return from.invalid(1, "whose ticket, 1 to 6", other.into()),
         };
-        let callers = is_known.then(|| take_callers(from)).transpose()?;
+        let callers = is_known.then(|| read_presence(from)).transpose()?;
         Ok(Self {
             id,
             zone,
@@ -430,7 +434,7 @@ impl SnapshotRecord for Ticket {
 /// Stands before the kind of a ticket whose claim has a value.
 const WITH_VALUE: u8 = 11;
 
-fn put_value(to: &mut StateWriter<'_>, value: Option<&[u8]>) {
+fn write_value(to: &mut StateWriter<'_>, value: Option<&[u8]>) {
     if let Some(value) = value {
         to.u8(WITH_VALUE);
         to.string(value);
@@ -438,105 +442,105 @@ fn put_value(to: &mut StateWriter<'_>, value: Option<&[u8]>) {
 }
 
 /// The value of a claim, if `kind` announces one, and the kind that follows.
-fn take_value(from: &mut StateReader<'_>, kind: u8) -> ReadResult<(Option<Box<[u8]>>, u8)> {
+fn read_value(from: &mut StateReader<'_>, kind: u8) -> ReadResult<(Option<Box<[u8]>>, u8)> {
     if kind != WITH_VALUE || from.version < 13 {
         return Ok((None, kind));
     }
     match from.string(VALUE_BYTES_MAX)? {
-        [] => from.bad(0, "a value", 0),
+        [] => from.invalid(0, "a value", 0),
         value => Ok((Some(value.into()), from.u8()?)),
     }
 }
 
-fn put_callers(to: &mut StateWriter<'_>, callers: &WaiterPresence) {
+fn write_presence(to: &mut StateWriter<'_>, callers: &WaiterPresence) {
     to.stamp(callers.until);
     to.u8(callers.state.number());
     to.bool(callers.returns);
-    put_command_ids(to, &callers.servers);
-    put_parts(to, callers.others.len(), callers.others.iter());
+    write_command_ids(to, &callers.servers);
+    write_parts(to, callers.others.len(), callers.others.iter());
 }
 
-pub(super) fn put_parts<'a>(
+pub(super) fn write_parts<'a>(
     to: &mut StateWriter<'_>,
     count: usize,
     parts: impl Iterator<Item = &'a Part>,
 ) {
     to.count(count);
     for part in parts {
-        put_mode(to, part.mode);
+        write_mode(to, part.mode);
         to.string(part.key.as_bytes());
     }
 }
 
-fn take_callers(from: &mut StateReader<'_>) -> ReadResult<WaiterPresence> {
+fn read_presence(from: &mut StateReader<'_>) -> ReadResult<WaiterPresence> {
     let until = from.stamp()?;
     let expected = "the presence of a caller, 0 to 2";
     let state = from.one_of(&PresenceState::ALL, PresenceState::number, expected)?;
-    let (returns, servers) = (from.bool()?, take_command_ids(from, SERVERS_MAX)?);
+    let (returns, servers) = (from.bool()?, read_command_ids(from, SERVERS_MAX)?);
     if !servers.is_sorted_by(|one, next| one.node < next.node) {
-        return from.bad(0, "each server once", 0);
+        return from.invalid(0, "each server once", 0);
     }
     Ok(WaiterPresence {
         servers,
         until,
         state,
         returns,
-        others: take_parts(from)?,
+        others: read_parts(from)?,
     })
 }
 
-fn put_command_ids(to: &mut StateWriter<'_>, command_ids: &[CommandId]) {
+fn write_command_ids(to: &mut StateWriter<'_>, command_ids: &[CommandId]) {
     to.count(command_ids.len());
     for command_id in command_ids {
         to.command_id(*command_id);
     }
 }
 
-fn take_command_ids(from: &mut StateReader<'_>, most: usize) -> ReadResult<Vec<CommandId>> {
+fn read_command_ids(from: &mut StateReader<'_>, most: usize) -> ReadResult<Vec<CommandId>> {
     let count = from.u32()?;
     let mut command_ids: Vec<CommandId> = Vec::new();
     for _ in 0..count {
         let command_id = from.command_id()?;
         if command_ids.last().is_some_and(|last| *last >= command_id) || command_ids.len() >= most {
-            return from.bad(24, "a few requests in their order", command_id.node.get());
+            return from.invalid(24, "a few requests in their order", command_id.node.get());
         }
         command_ids.push(command_id);
     }
     Ok(command_ids)
 }
 
-pub(super) fn take_parts(from: &mut StateReader<'_>) -> ReadResult<Vec<Part>> {
+pub(super) fn read_parts(from: &mut StateReader<'_>) -> ReadResult<Vec<Part>> {
     let count = from.u32()?;
     let mut others: Vec<Part> = Vec::new();
     for _ in 0..count {
-        let mode = take_mode(from)?;
-        let key = Key::copied(take_key(from)?);
+        let mode = read_mode(from)?;
+        let key = Key::copied(read_key(from)?);
         let is_next = others.last().is_none_or(|last| last.key < key);
         if !is_next || others.len() >= CLAIM_KEYS_MAX {
-            return from.bad(4, "the keys of one claim, in their order", count.into());
+            return from.invalid(4, "the keys of one claim, in their order", count.into());
         }
         others.push(Part { key, mode });
     }
     Ok(others)
 }
 
-pub(super) fn put_mode(to: &mut StateWriter<'_>, mode: Mode) {
-    to.u8(mode.numbers().0 + 1);
+pub(super) fn write_mode(to: &mut StateWriter<'_>, mode: Mode) {
+    to.u8(mode.to_numbers().0 + 1);
     if let Mode::Permits { n, capacity } = mode {
         to.u32(n);
         to.u32(capacity);
     }
 }
 
-fn take_packed_mode(from: &mut StateReader<'_>) -> ReadResult<PackedMode> {
+fn read_packed_mode(from: &mut StateReader<'_>) -> ReadResult<PackedMode> {
     let raw = from.u32()?;
     match PackedMode::from_raw(raw) {
         Some(packed_mode) => Ok(packed_mode),
-        None => from.bad(4, "a mode, or few permits", raw.into()),
+        None => from.invalid(4, "a mode, or few permits", raw.into()),
     }
 }
 
-pub(super) fn take_mode(from: &mut StateReader<'_>) -> ReadResult<Mode> {
+pub(super) fn read_mode(from: &mut StateReader<'_>) -> ReadResult<Mode> {
     match from.u8()? {
         1 => Ok(Mode::Exclusive),
         2 => Ok(Mode::Shared),
@@ -548,11 +552,11 @@ pub(super) fn take_mode(from: &mut StateReader<'_>) -> ReadResult<Mode> {
             n: from.u32()?,
             capacity: from.u32()?,
         }),
-        other => from.bad(1, "a mode, 1 to 7", other.into()),
+        other => from.invalid(1, "a mode, 1 to 7", other.into()),
     }
 }
 
-fn put_life(to: &mut StateWriter<'_>, life: Lifetime) {
+fn write_lifetime(to: &mut StateWriter<'_>, life: Lifetime) {
     match life {
         Lifetime::Lease { ttl_ms } => {
             to.u8(1);
@@ -567,7 +571,7 @@ fn put_life(to: &mut StateWriter<'_>, life: Lifetime) {
     }
 }
 
-fn take_life(from: &mut StateReader<'_>) -> ReadResult<Lifetime> {
+fn read_lifetime(from: &mut StateReader<'_>) -> ReadResult<Lifetime> {
     match from.u8()? {
         1 => Ok(Lifetime::Lease {
             ttl_ms: from.u64()?,
@@ -575,6 +579,6 @@ fn take_life(from: &mut StateReader<'_>) -> ReadResult<Lifetime> {
         2 => Ok(Lifetime::Static),
         3 => Ok(Lifetime::Session),
         4 => Ok(Lifetime::Fixed { ms: from.u64()? }),
-        other => from.bad(1, "a life, 1 to 4", other.into()),
+        other => from.invalid(1, "a life, 1 to 4", other.into()),
     }
 }

@@ -14,7 +14,7 @@ use crate::base::ids::{Seed, Slot, SnapshotId};
 use crate::collections::table::GROUP;
 use crate::machine::integrity::audit::Violation;
 use crate::machine::view::history::ZoneHistories;
-use crate::machine::{Limits, Machine, StateScope, u64_of};
+use crate::machine::{Limits, Machine, StateScope, len_to_u64};
 use alloc::vec::Vec;
 
 /// Why a snapshot is rejected.
@@ -92,7 +92,7 @@ impl SnapshotRestorer {
     pub fn new(id: SnapshotId, limits: Limits, seed: Seed) -> Self {
         Self {
             id,
-            machine: Machine::configured(limits, seed),
+            machine: Machine::with_limits_and_seed(limits, seed),
             hash: StreamHasher::new(),
             carry: Vec::new(),
             version: 0,
@@ -107,7 +107,7 @@ impl SnapshotRestorer {
 
     /// Sets which parts of the state the machine keeps.
     #[must_use]
-    pub fn in_form(mut self, form: StateScope) -> Self {
+    pub fn with_scope(mut self, form: StateScope) -> Self {
         assert!(!self.has_begun(), "a machine keeps the same from the first");
         self.machine.form = form;
         self
@@ -119,26 +119,26 @@ impl SnapshotRestorer {
     }
 
     /// Reads the next chunk. After an error, every further call returns the same error.
-    pub fn chunk(&mut self, bytes: &[u8]) -> Result<(), RestoreError> {
+    pub fn read_chunk(&mut self, bytes: &[u8]) -> Result<(), RestoreError> {
         if let Some(fault) = &self.fault {
             return Err(fault.clone());
         }
         hash_chunk(&mut self.hash, bytes);
         if self.has_enough() {
-            self.consumed = self.consumed.saturating_add(u64_of(bytes.len()));
+            self.consumed = self.consumed.saturating_add(len_to_u64(bytes.len()));
             return Ok(());
         }
         let mut carry = core::mem::take(&mut self.carry);
         carry.extend_from_slice(bytes);
         let mut reader = StateReader::new(&carry, self.version);
-        let read = self.records(&mut reader);
-        let whole = reader.at();
+        let read = self.read_records(&mut reader);
+        let whole = reader.offset();
         self.version = reader.version;
         if let Err(error) = read {
             self.fault = Some(error.clone());
             return Err(error);
         }
-        self.consumed = self.consumed.saturating_add(u64_of(whole));
+        self.consumed = self.consumed.saturating_add(len_to_u64(whole));
         carry.drain(..whole);
         if self.has_enough() {
             carry = Vec::new();
@@ -153,7 +153,7 @@ impl SnapshotRestorer {
             return Err(fault);
         }
         if !self.section.is_end() && !self.has_enough() {
-            let offset = self.consumed.saturating_add(u64_of(self.carry.len()));
+            let offset = self.consumed.saturating_add(len_to_u64(self.carry.len()));
             return Err(RestoreError::Ends { offset });
         }
         let (expected, found) = (self.id.hash, self.hash.digest());
@@ -169,9 +169,9 @@ impl SnapshotRestorer {
             machine.digest = 0;
             machine.zones.clear();
         }
-        machine.histories = ZoneHistories::since(machine.applied);
-        machine.rebuild()?;
-        machine.audit_told()?;
+        machine.histories = ZoneHistories::starting_at(machine.applied);
+        machine.rebuild_derived()?;
+        machine.audit_stored()?;
         Ok(machine)
     }
 
@@ -185,29 +185,29 @@ impl SnapshotRestorer {
     }
 
     /// Reads all records that are complete.
-    fn records(&mut self, from: &mut StateReader<'_>) -> Result<(), RestoreError> {
+    fn read_records(&mut self, from: &mut StateReader<'_>) -> Result<(), RestoreError> {
         loop {
-            let start = from.at();
-            match self.item(from) {
+            let start = from.offset();
+            match self.read_item(from) {
                 Ok(()) if self.has_enough() => {
-                    from.skip();
+                    from.skip_rest();
                     return Ok(());
                 }
                 Ok(()) if !self.section.is_end() => {}
-                Ok(()) if from.left() == 0 => return Ok(()),
+                Ok(()) if from.remaining() == 0 => return Ok(()),
                 Ok(()) => {
-                    let left = u64_of(from.left());
-                    return Err(self.bad(from.at(), "the end", left));
+                    let left = len_to_u64(from.remaining());
+                    return Err(self.invalid(from.offset(), "the end", left));
                 }
                 Err(SnapshotReadError::Ends) => {
-                    from.back_to(start);
+                    from.rewind_to(start);
                     return Ok(());
                 }
                 Err(SnapshotReadError::Bad {
                     at,
                     expected,
                     found,
-                }) => return Err(self.bad(at, expected, found)),
+                }) => return Err(self.invalid(at, expected, found)),
                 Err(SnapshotReadError::Version { found }) => {
                     let expected = head::VERSION;
                     return Err(RestoreError::Version { found, expected });
@@ -216,36 +216,36 @@ impl SnapshotRestorer {
         }
     }
 
-    fn bad(&self, at: usize, expected: &'static str, found: u64) -> RestoreError {
+    fn invalid(&self, at: usize, expected: &'static str, found: u64) -> RestoreError {
         RestoreError::Bad {
-            offset: self.consumed.saturating_add(u64_of(at)),
+            offset: self.consumed.saturating_add(len_to_u64(at)),
             expected,
             found,
         }
     }
 
     /// Reads one item: the count of a section, the mask of a group, or a record.
-    fn item(&mut self, from: &mut StateReader<'_>) -> ReadResult<()> {
+    fn read_item(&mut self, from: &mut StateReader<'_>) -> ReadResult<()> {
         match self.section {
             Section::Numbers => {
-                head::take_numbers(from, &mut self.machine)?;
+                head::read_numbers(from, &mut self.machine)?;
                 self.section = self.section.next(from.version);
                 Ok(())
             }
-            Section::Zones => self.listed(from, head::take_zone),
-            Section::AppliedCommands => self.listed(from, head::take_command_id),
-            Section::Work => self.listed(from, head::take_work),
-            Section::Table(table, _) => self.record(from, table),
+            Section::Zones => self.read_list_item(from, head::read_zone),
+            Section::AppliedCommands => self.read_list_item(from, head::read_command_window),
+            Section::Work => self.read_list_item(from, head::read_work),
+            Section::Table(table, _) => self.read_record(from, table),
             Section::End => Ok(()),
         }
     }
 
-    fn listed(
+    fn read_list_item(
         &mut self,
         from: &mut StateReader<'_>,
         take: fn(&mut StateReader<'_>, &mut Machine) -> ReadResult<()>,
     ) -> ReadResult<()> {
-        let Some(left) = self.left_or_read(from)? else {
+        let Some(left) = self.remaining_or_read_count(from)? else {
             return Ok(());
         };
         take(from, &mut self.machine)?;
@@ -253,9 +253,9 @@ impl SnapshotRestorer {
         Ok(())
     }
 
-    fn record(&mut self, from: &mut StateReader<'_>, table: &TableSection) -> ReadResult<()> {
+    fn read_record(&mut self, from: &mut StateReader<'_>, table: &TableSection) -> ReadResult<()> {
         if self.mask == 0 {
-            return self.next_group(from);
+            return self.read_group_mask(from);
         }
         let slot = self.group * GROUP + usize::try_from(self.mask.trailing_zeros()).unwrap_or(0);
         (table.take)(&mut self.machine, from, slot)?;
@@ -267,14 +267,14 @@ impl SnapshotRestorer {
     }
 
     /// Reads the mask of the next group. The last group is never empty.
-    fn next_group(&mut self, from: &mut StateReader<'_>) -> ReadResult<()> {
-        let Some(left) = self.left_or_read(from)? else {
+    fn read_group_mask(&mut self, from: &mut StateReader<'_>) -> ReadResult<()> {
+        let Some(left) = self.remaining_or_read_count(from)? else {
             self.group = 0;
             return Ok(());
         };
         let mask = from.u64()?;
         if mask == 0 && left == 0 {
-            return from.bad(8, "a record in the last group", 0);
+            return from.invalid(8, "a record in the last group", 0);
         }
         if mask == 0 {
             self.group += 1;
@@ -286,7 +286,7 @@ impl SnapshotRestorer {
 
     /// Returns how many items follow the next one. `None` if it read the count instead, or if the
     /// section has ended.
-    fn left_or_read(&mut self, from: &mut StateReader<'_>) -> ReadResult<Option<u32>> {
+    fn remaining_or_read_count(&mut self, from: &mut StateReader<'_>) -> ReadResult<Option<u32>> {
         match self.left {
             None => self.left = Some(from.u32()?),
             Some(0) => {

@@ -9,7 +9,7 @@ use alloc::boxed::Box;
 use alloc::vec::Vec;
 
 impl RequestOutcome {
-    pub(super) fn put(&self, to: &mut StateWriter<'_>) {
+    pub(super) fn write_to(&self, to: &mut StateWriter<'_>) {
         match self {
             Self::Open => panic!("a request is decided within its entry"),
             Self::Granted { fence } => {
@@ -18,7 +18,7 @@ impl RequestOutcome {
             }
             Self::Waits(ticket) => {
                 to.u8(2);
-                to.name(*ticket);
+                to.record_ref(*ticket);
             }
             Self::Released {
                 fence,
@@ -32,45 +32,45 @@ impl RequestOutcome {
             }
             Self::Said(answer) => {
                 to.u8(4);
-                answer.put(to);
+                answer.write_to(to);
             }
         }
     }
 
-    pub(super) fn take(from: &mut StateReader<'_>) -> ReadResult<Self> {
+    pub(super) fn read_from(from: &mut StateReader<'_>) -> ReadResult<Self> {
         Ok(match from.u8()? {
             1 => Self::Granted {
                 fence: Fence::new(from.u64()?),
             },
-            2 => Self::Waits(from.name()?),
+            2 => Self::Waits(from.record_ref()?),
             3 => Self::Released {
                 fence: Fence::new(from.u64()?),
                 already: from.bool()?,
                 entered: from.u32()?,
             },
-            4 => Self::Said(Box::new(SnapshotField::take(from)?)),
-            other => return from.bad(1, "an outcome, 1 to 4", other.into()),
+            4 => Self::Said(Box::new(SnapshotField::read_from(from)?)),
+            other => return from.invalid(1, "an outcome, 1 to 4", other.into()),
         })
     }
 }
 
 /// Writes the stored answers of a session.
-pub(super) fn put_answers(to: &mut StateWriter<'_>, answers: &[NumberedOutcome]) {
+pub(super) fn write_answers(to: &mut StateWriter<'_>, answers: &[NumberedOutcome]) {
     to.count(answers.len());
     for answer in answers {
         to.u64(answer.seq.get());
         to.u64(answer.hash);
-        answer.outcome.put(to);
+        answer.outcome.write_to(to);
     }
 }
 
-pub(super) fn take_answers(from: &mut StateReader<'_>) -> ReadResult<Vec<NumberedOutcome>> {
+pub(super) fn read_answers(from: &mut StateReader<'_>) -> ReadResult<Vec<NumberedOutcome>> {
     let count = from.count(SESSION_WINDOW, "as many answers as a session's window")?;
     let answer = |_| {
         Ok(NumberedOutcome {
             seq: RequestSeq::new(from.u64()?),
             hash: from.u64()?,
-            outcome: RequestOutcome::take(from)?,
+            outcome: RequestOutcome::read_from(from)?,
         })
     };
     (0..count).map(answer).collect()

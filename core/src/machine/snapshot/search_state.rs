@@ -1,13 +1,13 @@
 //! What the searches for channels and the reviews of limits remember, as bytes. It exists from the third
 //! level on.
 
-use super::answer_codec::take_text;
+use super::answer_codec::read_text;
 use super::limits_and_items::FULL_NAME_BYTES_MAX;
 use super::primitives::{ReadResult, StateReader, StateWriter};
-use super::records::{SnapshotRecord, take_key};
-use super::validate::{Restorable, ValidationResult, has_zone};
+use super::records::{SnapshotRecord, read_key};
+use super::validate::{Restorable, ValidationResult, check_zone};
 use crate::base::ids::{TicketId, ZoneId};
-use crate::base::limits::{LIMIT_NAME_BYTES_MAX, WORKER_KINDS_KEPT};
+use crate::base::limits::{LIMIT_NAME_BYTES_MAX, WORKER_KINDS_MAX};
 use crate::collections::table::Ref;
 use crate::machine::limit::LimitReview;
 use crate::machine::store::queue_key::QueueKey;
@@ -17,19 +17,19 @@ use crate::machine::store::{
     WorkerKindId, WorkerKinds, WorkerVerdicts,
 };
 use crate::machine::work_queue::Item;
-use crate::machine::{Machine, u64_of};
+use crate::machine::{Machine, len_to_u64};
 use crate::protocol::key::Key;
 
 /// Stands before the state of an item that was resumed or has marks.
 const EXTENDED: u8 = 9;
 
 /// Writes the fields of an item that the second level lacks, unless they are empty.
-pub(super) fn put_extension(to: &mut StateWriter<'_>, item: &Item) {
+pub(super) fn write_extension(to: &mut StateWriter<'_>, item: &Item) {
     if item.resumed > 0 || item.marks != SearchMarks::default() {
         to.u8(EXTENDED);
         to.u64(item.resumed);
-        to.name_or_none(item.marks.group);
-        let (newest, accepting) = item.marks.verdicts.numbers();
+        to.optional_ref(item.marks.group);
+        let (newest, accepting) = item.marks.verdicts.to_numbers();
         to.u64(newest);
         if newest > 0 {
             accepting.into_iter().for_each(|word| to.u64(word));
@@ -37,60 +37,60 @@ pub(super) fn put_extension(to: &mut StateWriter<'_>, item: &Item) {
     }
 }
 
-/// Reads what [`put_extension`] wrote.
-pub(super) fn take_extension(from: &mut StateReader<'_>) -> ReadResult<(u64, SearchMarks)> {
-    let start = from.at();
+/// Reads what [`write_extension`] wrote.
+pub(super) fn read_extension(from: &mut StateReader<'_>) -> ReadResult<(u64, SearchMarks)> {
+    let start = from.offset();
     if from.u8()? != EXTENDED || from.version < 13 {
-        from.back_to(start);
+        from.rewind_to(start);
         return Ok((0, SearchMarks::default()));
     }
-    let (resumed, group, newest) = (from.u64()?, from.name_or_none()?, from.u64()?);
+    let (resumed, group, newest) = (from.u64()?, from.optional_ref()?, from.u64()?);
     let mut accepting = KindBits::default();
     if newest > 0 {
         for word in &mut accepting {
             *word = from.u64()?;
         }
     } else if resumed == 0 && group.is_none() {
-        return from.bad(8, "a turn or a mark of an item", 0);
+        return from.invalid(8, "a turn or a mark of an item", 0);
     }
     let verdicts = WorkerVerdicts::new(newest, accepting);
     Ok((resumed, SearchMarks { group, verdicts }))
 }
 
-fn put_turn(to: &mut StateWriter<'_>, turn: QueueKey) {
-    let (came, ticket) = turn.numbers();
+fn write_queue_key(to: &mut StateWriter<'_>, turn: QueueKey) {
+    let (came, ticket) = turn.to_numbers();
     to.stamp(came);
     to.u64(ticket.get());
 }
 
-fn take_turn(from: &mut StateReader<'_>) -> ReadResult<QueueKey> {
+fn read_queue_key(from: &mut StateReader<'_>) -> ReadResult<QueueKey> {
     let (came, ticket) = (from.stamp()?, TicketId::new(from.u64()?));
-    Ok(QueueKey::of_numbers(came, ticket))
+    Ok(QueueKey::from_numbers(came, ticket))
 }
 
-pub(super) fn put_review(to: &mut StateWriter<'_>, machine: &Machine, limit: (ZoneId, u64)) {
+pub(super) fn write_review(to: &mut StateWriter<'_>, machine: &Machine, limit: (ZoneId, u64)) {
     let Some(review) = machine.reviews.get(limit) else {
         panic!("a review in the work list is unfinished");
     };
     to.u32(limit.0.get());
     to.short_string(review.name.as_bytes());
-    put_turn(to, review.after);
+    write_queue_key(to, review.after);
 }
 
 /// Reads a review into the machine, and returns the work for it.
-pub(super) fn take_review(
+pub(super) fn read_review(
     from: &mut StateReader<'_>,
     machine: &mut Machine,
 ) -> ReadResult<DeferredTask> {
     let zone = ZoneId::new(from.u32()?);
-    let name = take_text(from, FULL_NAME_BYTES_MAX)?.into();
-    let after = take_turn(from)?;
+    let name = read_text(from, FULL_NAME_BYTES_MAX)?.into();
+    let after = read_queue_key(from)?;
     let work = machine.reviews.insert(zone, LimitReview { name, after });
-    work.map_or_else(|| from.bad(0, "one review of a limit", 0), Ok)
+    work.map_or_else(|| from.invalid(0, "one review of a limit", 0), Ok)
 }
 
 impl SnapshotRecord for ChannelGroup {
-    fn put(&self, to: &mut StateWriter<'_>) {
+    fn write_to(&self, to: &mut StateWriter<'_>) {
         to.u32(self.zone.get());
         to.short_string(self.queue.as_bytes());
         to.string(self.blocker.as_bytes());
@@ -98,35 +98,35 @@ impl SnapshotRecord for ChannelGroup {
             LockAvailability::None => to.u8(1),
             LockAvailability::Before(claim) => {
                 to.u8(2);
-                put_turn(to, claim);
+                write_queue_key(to, claim);
             }
             LockAvailability::All => to.u8(3),
         }
     }
 
-    fn take(from: &mut StateReader<'_>, _: Ref<Self>) -> ReadResult<Self> {
+    fn read_from(from: &mut StateReader<'_>, _: Ref<Self>) -> ReadResult<Self> {
         Ok(Self {
             zone: ZoneId::new(from.u32()?),
-            queue: take_text(from, LIMIT_NAME_BYTES_MAX)?.into(),
-            blocker: Key::copied(take_key(from)?),
+            queue: read_text(from, LIMIT_NAME_BYTES_MAX)?.into(),
+            blocker: Key::copied(read_key(from)?),
             room: match from.u8()? {
                 1 => LockAvailability::None,
-                2 => LockAvailability::Before(take_turn(from)?),
+                2 => LockAvailability::Before(read_queue_key(from)?),
                 3 => LockAvailability::All,
-                other => return from.bad(1, "the room of a lock, 1 to 3", other.into()),
+                other => return from.invalid(1, "the room of a lock, 1 to 3", other.into()),
             },
         })
     }
 }
 
 impl Restorable for ChannelGroup {
-    fn check(&self, machine: &Machine) -> ValidationResult {
-        has_zone(machine, self.zone)
+    fn check_references(&self, machine: &Machine) -> ValidationResult {
+        check_zone(machine, self.zone)
     }
 }
 
 impl SnapshotRecord for Reopening {
-    fn put(&self, to: &mut StateWriter<'_>) {
+    fn write_to(&self, to: &mut StateWriter<'_>) {
         to.u32(self.zone.get());
         to.u64(self.limit);
         match self.scope {
@@ -139,7 +139,7 @@ impl SnapshotRecord for Reopening {
         }
     }
 
-    fn take(from: &mut StateReader<'_>, _: Ref<Self>) -> ReadResult<Self> {
+    fn read_from(from: &mut StateReader<'_>, _: Ref<Self>) -> ReadResult<Self> {
         Ok(Self {
             zone: ZoneId::new(from.u32()?),
             limit: from.u64()?,
@@ -147,20 +147,20 @@ impl SnapshotRecord for Reopening {
                 1 => ReopenScope::Dissolve,
                 2 => ReopenScope::Limit,
                 3 => ReopenScope::Lock(from.u64()?),
-                other => return from.bad(1, "the groups to open, 1 to 3", other.into()),
+                other => return from.invalid(1, "the groups to open, 1 to 3", other.into()),
             },
         })
     }
 }
 
 impl Restorable for Reopening {
-    fn check(&self, machine: &Machine) -> ValidationResult {
-        has_zone(machine, self.zone)
+    fn check_references(&self, machine: &Machine) -> ValidationResult {
+        check_zone(machine, self.zone)
     }
 }
 
 impl SnapshotRecord for WorkerKinds {
-    fn put(&self, to: &mut StateWriter<'_>) {
+    fn write_to(&self, to: &mut StateWriter<'_>) {
         to.u32(self.zone.get());
         to.count(self.all.len());
         for kind in &self.all {
@@ -170,25 +170,25 @@ impl SnapshotRecord for WorkerKinds {
         }
     }
 
-    fn take(from: &mut StateReader<'_>, _: Ref<Self>) -> ReadResult<Self> {
+    fn read_from(from: &mut StateReader<'_>, _: Ref<Self>) -> ReadResult<Self> {
         let zone = ZoneId::new(from.u32()?);
-        let count = from.count(u64_of(WORKER_KINDS_KEPT), "as many as are remembered")?;
-        let all = (0..count).map(|_| take_kind(from));
+        let count = from.count(len_to_u64(WORKER_KINDS_MAX), "as many as are remembered")?;
+        let all = (0..count).map(|_| read_worker_kind(from));
         let all = all.collect::<ReadResult<_>>()?;
         Ok(Self { zone, all })
     }
 }
 
-fn take_kind(from: &mut StateReader<'_>) -> ReadResult<WorkerKind> {
+fn read_worker_kind(from: &mut StateReader<'_>) -> ReadResult<WorkerKind> {
     let number = from.counter()?;
     let bit = usize::try_from(from.u32()?).unwrap_or(usize::MAX);
-    let workers = Key::copied(take_key(from)?);
+    let workers = Key::copied(read_key(from)?);
     let kind = WorkerKind::new(WorkerKindId { number, bit }, workers);
-    kind.map_or_else(|| from.bad(0, "the key of workers", 0), Ok)
+    kind.map_or_else(|| from.invalid(0, "the key of workers", 0), Ok)
 }
 
 impl Restorable for WorkerKinds {
-    fn check(&self, machine: &Machine) -> ValidationResult {
-        has_zone(machine, self.zone)
+    fn check_references(&self, machine: &Machine) -> ValidationResult {
+        check_zone(machine, self.zone)
     }
 }

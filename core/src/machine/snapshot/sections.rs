@@ -10,28 +10,28 @@ use crate::machine::store::records::{
 };
 use crate::machine::store::{ChannelGroup, Reopening, RoundRobinCursor, WorkerKinds};
 use crate::machine::work_queue::Item;
-use crate::machine::{Machine, u64_of};
+use crate::machine::{Machine, len_to_u64};
 use alloc::vec::Vec;
 
 /// The tables, each with the first version of the content that has it.
 pub(super) const TABLES: &[TableSection] = &[
-    TableSection::of::<HolderCounts>(10),
-    TableSection::of::<Lock>(10),
-    TableSection::of::<WaitQueue>(10),
-    TableSection::of::<Session>(10),
-    TableSection::of::<KeyedRequest>(10),
-    TableSection::of::<User>(11),
-    TableSection::of::<Grant>(10),
-    TableSection::of::<Hold>(10),
-    TableSection::of::<Ticket>(10),
-    TableSection::of::<QueueEntry>(10),
-    TableSection::of::<LockMetadata>(10),
-    TableSection::of::<Limit>(12),
-    TableSection::of::<Item>(12),
-    TableSection::of::<RoundRobinCursor>(12),
-    TableSection::of::<ChannelGroup>(13),
-    TableSection::of::<Reopening>(13),
-    TableSection::of::<WorkerKinds>(13),
+    TableSection::new::<HolderCounts>(10),
+    TableSection::new::<Lock>(10),
+    TableSection::new::<WaitQueue>(10),
+    TableSection::new::<Session>(10),
+    TableSection::new::<KeyedRequest>(10),
+    TableSection::new::<User>(11),
+    TableSection::new::<Grant>(10),
+    TableSection::new::<Hold>(10),
+    TableSection::new::<Ticket>(10),
+    TableSection::new::<QueueEntry>(10),
+    TableSection::new::<LockMetadata>(10),
+    TableSection::new::<Limit>(12),
+    TableSection::new::<Item>(12),
+    TableSection::new::<RoundRobinCursor>(12),
+    TableSection::new::<ChannelGroup>(13),
+    TableSection::new::<Reopening>(13),
+    TableSection::new::<WorkerKinds>(13),
 ];
 
 /// How one table is written and read.
@@ -49,22 +49,23 @@ pub(super) struct TableSection {
 }
 
 impl TableSection {
-    const fn of<T: Restorable>(since: u16) -> Self {
+    const fn new<T: Restorable>(since: u16) -> Self {
         Self {
             since,
-            open: |machine| T::table_mut(machine).open(),
-            sweep: sweep::<T>,
-            put: put::<T>,
-            take: take::<T>,
+            open: |machine| T::table_mut(machine).begin_sweep(),
+            sweep: write_group::<T>,
+            put: write_table::<T>,
+            take: read_record::<T>,
         }
     }
 }
 
-fn sweep<T: Restorable>(machine: &mut Machine, out: &mut Vec<u8>) -> Option<usize> {
+fn write_group<T: Restorable>(machine: &mut Machine, out: &mut Vec<u8>) -> Option<usize> {
     let start = out.len();
     let mut to = StateWriter(out);
     to.u64(0);
-    let Some(used) = T::table_mut(machine).sweep(|record| record.put(&mut to)) else {
+    let Some(used) = T::table_mut(machine).sweep_next_group(|record| record.write_to(&mut to))
+    else {
         out.truncate(start);
         return None;
     };
@@ -74,28 +75,28 @@ fn sweep<T: Restorable>(machine: &mut Machine, out: &mut Vec<u8>) -> Option<usiz
     usize::try_from(used.count_ones()).ok()
 }
 
-fn put<T: Restorable>(machine: &Machine, to: &mut StateWriter<'_>) {
+fn write_table<T: Restorable>(machine: &Machine, to: &mut StateWriter<'_>) {
     to.count(T::table(machine).len());
     for (at, record) in T::table(machine).iter() {
-        to.name(at);
-        record.put(to);
+        to.record_ref(at);
+        record.write_to(to);
     }
 }
 
-fn take<T: Restorable>(
+fn read_record<T: Restorable>(
     machine: &mut Machine,
     from: &mut StateReader<'_>,
     slot: usize,
 ) -> ReadResult<()> {
     let Some(at) = u32::try_from(slot + 1).ok().and_then(Ref::from_raw) else {
-        return from.bad(0, "a slot below 2^32 - 1", u64_of(slot));
+        return from.invalid(0, "a slot below 2^32 - 1", len_to_u64(slot));
     };
-    let record = T::take(from, at)?;
-    if let Err(expected) = record.check(machine) {
-        return from.bad(0, expected, at.raw().into());
+    let record = T::read_from(from, at)?;
+    if let Err(expected) = record.check_references(machine) {
+        return from.invalid(0, expected, at.raw().into());
     }
-    T::table_mut(machine).place(at, record);
-    T::enlist(machine, at);
+    T::table_mut(machine).insert_at(at, record);
+    T::link(machine, at);
     Ok(())
 }
 

@@ -2,13 +2,13 @@
 
 use super::primitives::{ReadResult, StateReader, StateWriter};
 use super::records::SnapshotRecord;
-use super::retry_outcomes::{put_answers, take_answers};
+use super::retry_outcomes::{read_answers, write_answers};
 use crate::base::ids::{Fence, RequestSeq, SessionId, ZoneId};
-use crate::base::limits::{HELD_UP_BY_MAX, IDENTIFIER_BYTES_MAX, TAKEN_MAX};
+use crate::base::limits::{IDENTIFIER_BYTES_MAX, SESSION_SERVERS_MAX, TAKEN_MAX};
 use crate::collections::table::Ref;
 use crate::machine::delivery::session_connections::{ServerSupport, SessionConnections};
+use crate::machine::len_to_u64;
 use crate::machine::store::records::{Session, SessionEnding};
-use crate::machine::u64_of;
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 
@@ -20,7 +20,7 @@ const CONNECTED: u8 = 8;
 const OWNED: u8 = 16;
 
 impl SnapshotRecord for Session {
-    fn put(&self, to: &mut StateWriter<'_>) {
+    fn write_to(&self, to: &mut StateWriter<'_>) {
         to.u128(self.id.get());
         to.u32(self.zone.get());
         to.u32(self.ttl_ms);
@@ -40,15 +40,15 @@ impl SnapshotRecord for Session {
             to.u64(self.owner);
         }
         if let Some(connections) = &self.connections {
-            put_connections(to, connections);
+            write_connections(to, connections);
         }
         to.string(&self.identifier);
         to.count(self.taken.len());
         self.taken.iter().for_each(|fence| to.u64(fence.get()));
-        put_answers(to, &self.answers);
+        write_answers(to, &self.answers);
     }
 
-    fn take(from: &mut StateReader<'_>, _: Ref<Self>) -> ReadResult<Self> {
+    fn read_from(from: &mut StateReader<'_>, _: Ref<Self>) -> ReadResult<Self> {
         let id = SessionId::new(from.u128()?);
         let zone = ZoneId::new(from.u32()?);
         let ttl_ms = from.u32()?;
@@ -62,7 +62,7 @@ impl SnapshotRecord for Session {
             1 => Some(SessionEnding::Expired),
             2 => Some(SessionEnding::Closed),
             3 => Some(SessionEnding::Killed),
-            _ => return from.bad(1, "a session's end, 0 to 3, and 4, 8 and 16", state.into()),
+            _ => return from.invalid(1, "a session's end, 0 to 3, and 4, 8 and 16", state.into()),
         };
         Ok(Self {
             id,
@@ -74,11 +74,11 @@ impl SnapshotRecord for Session {
             late_joins: 0,
             kept_alive: None,
             threads: state & THREADS != 0,
-            owner: if is_owned { take_owner(from)? } else { 0 },
-            connections: is_connected.then(|| take_connections(from)).transpose()?,
+            owner: if is_owned { read_owner(from)? } else { 0 },
+            connections: is_connected.then(|| read_connections(from)).transpose()?,
             identifier: from.string(IDENTIFIER_BYTES_MAX)?.into(),
-            taken: take_taken(from)?,
-            answers: take_answers(from)?,
+            taken: read_taken_grants(from)?,
+            answers: read_answers(from)?,
             grants: None,
             tickets: None,
         })
@@ -86,14 +86,14 @@ impl SnapshotRecord for Session {
 }
 
 /// Reads the hash of the user that opened a session. Without a user there is none.
-fn take_owner(from: &mut StateReader<'_>) -> ReadResult<u64> {
+fn read_owner(from: &mut StateReader<'_>) -> ReadResult<u64> {
     match from.u64()? {
-        0 => from.bad(8, "the hash of a user", 0),
+        0 => from.invalid(8, "the hash of a user", 0),
         owner => Ok(owner),
     }
 }
 
-fn put_connections(to: &mut StateWriter<'_>, connections: &SessionConnections) {
+fn write_connections(to: &mut StateWriter<'_>, connections: &SessionConnections) {
     to.u32(connections.grace_ms);
     to.count(connections.servers.len());
     for support in &connections.servers {
@@ -103,14 +103,17 @@ fn put_connections(to: &mut StateWriter<'_>, connections: &SessionConnections) {
 }
 
 /// Reads which servers support a session. They are ordered by server number.
-fn take_connections(from: &mut StateReader<'_>) -> ReadResult<Box<SessionConnections>> {
+fn read_connections(from: &mut StateReader<'_>) -> ReadResult<Box<SessionConnections>> {
     let grace_ms = from.u32()?;
-    let count = from.count(u64_of(HELD_UP_BY_MAX), "as many as hold up one session")?;
+    let count = from.count(
+        len_to_u64(SESSION_SERVERS_MAX),
+        "as many as hold up one session",
+    )?;
     let mut servers: Vec<ServerSupport> = Vec::new();
     for _ in 0..count {
         let report = from.command_id()?;
         if servers.last().map(|last| last.report.node) >= Some(report.node) {
-            return from.bad(24, "a server after the one before", report.node.get());
+            return from.invalid(24, "a server after the one before", report.node.get());
         }
         let until = from.stamp()?;
         servers.push(ServerSupport { report, until });
@@ -119,7 +122,10 @@ fn take_connections(from: &mut StateReader<'_>) -> ReadResult<Box<SessionConnect
 }
 
 /// Reads the grants that operators took from a session or revoked.
-fn take_taken(from: &mut StateReader<'_>) -> ReadResult<Vec<Fence>> {
-    let count = from.count(u64_of(TAKEN_MAX), "as many as are taken from one session")?;
+fn read_taken_grants(from: &mut StateReader<'_>) -> ReadResult<Vec<Fence>> {
+    let count = from.count(
+        len_to_u64(TAKEN_MAX),
+        "as many as are taken from one session",
+    )?;
     (0..count).map(|_| from.u64().map(Fence::new)).collect()
 }

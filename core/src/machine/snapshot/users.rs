@@ -8,12 +8,12 @@ use crate::collections::table::Ref;
 use crate::machine::store::records::User;
 
 impl SnapshotRecord for User {
-    fn put(&self, to: &mut StateWriter<'_>) {
+    fn write_to(&self, to: &mut StateWriter<'_>) {
         to.u32(self.zone.get());
         to.short_string(&self.name);
     }
 
-    fn take(from: &mut StateReader<'_>, _: Ref<Self>) -> ReadResult<Self> {
+    fn read_from(from: &mut StateReader<'_>, _: Ref<Self>) -> ReadResult<Self> {
         Ok(Self {
             zone: ZoneId::new(from.u32()?),
             name: from.short_string(PRINCIPAL_BYTES_MAX)?.into(),
@@ -25,17 +25,17 @@ impl SnapshotRecord for User {
 /// Stands before the kind of a grant or ticket that belongs to a user.
 const OF_USER: u8 = 7;
 
-pub(super) fn put_user(to: &mut StateWriter<'_>, user: Option<Ref<User>>) {
+pub(super) fn write_user(to: &mut StateWriter<'_>, user: Option<Ref<User>>) {
     if let Some(user) = user {
         to.u8(OF_USER);
-        to.name(user);
+        to.record_ref(user);
     }
 }
 
 /// The user, if any, and the kind that follows.
-pub(super) fn take_user(from: &mut StateReader<'_>) -> ReadResult<(Option<Ref<User>>, u8)> {
+pub(super) fn read_user(from: &mut StateReader<'_>) -> ReadResult<(Option<Ref<User>>, u8)> {
     match from.u8()? {
-        OF_USER if from.version >= 11 => Ok((Some(from.name()?), from.u8()?)),
+        OF_USER if from.version >= 11 => Ok((Some(from.record_ref()?), from.u8()?)),
         kind => Ok((None, kind)),
     }
 }

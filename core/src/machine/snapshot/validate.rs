@@ -16,46 +16,46 @@ pub(super) type ValidationResult = Result<(), &'static str>;
 /// A record of a table: what it requires, and how it is added.
 pub(super) trait Restorable: SnapshotRecord + TableRecord {
     /// Checks that all records it refers to exist.
-    fn check(&self, machine: &Machine) -> ValidationResult;
+    fn check_references(&self, machine: &Machine) -> ValidationResult;
 
     /// Links the record, if the check of later ones depends on that. `rebuild` does the rest.
-    fn enlist(_: &mut Machine, _: Ref<Self>) {}
+    fn link(_: &mut Machine, _: Ref<Self>) {}
 }
 
-pub(super) fn there(is_there: bool, expected: &'static str) -> ValidationResult {
+pub(super) fn ensure(is_there: bool, expected: &'static str) -> ValidationResult {
     if is_there { Ok(()) } else { Err(expected) }
 }
 
-pub(super) fn has_zone(machine: &Machine, zone: ZoneId) -> ValidationResult {
-    there(machine.zones.contains_key(&zone), "a zone that is listed")
+pub(super) fn check_zone(machine: &Machine, zone: ZoneId) -> ValidationResult {
+    ensure(machine.zones.contains_key(&zone), "a zone that is listed")
 }
 
 /// Checks that a reference, if there is one, leads to a record.
-fn has<T: TableRecord>(
+fn check_ref<T: TableRecord>(
     machine: &Machine,
     at: Option<Ref<T>>,
     expected: &'static str,
 ) -> ValidationResult {
-    let is_there = at.is_none_or(|at| T::table(machine).peek(at).is_some());
-    there(is_there, expected)
+    let is_there = at.is_none_or(|at| T::table(machine).try_at(at).is_some());
+    ensure(is_there, expected)
 }
 
 impl Restorable for HolderCounts {
-    fn check(&self, _: &Machine) -> ValidationResult {
+    fn check_references(&self, _: &Machine) -> ValidationResult {
         Ok(())
     }
 }
 
 impl Restorable for LockMetadata {
-    fn check(&self, machine: &Machine) -> ValidationResult {
-        has_zone(machine, self.zone)?;
+    fn check_references(&self, machine: &Machine) -> ValidationResult {
+        check_zone(machine, self.zone)?;
         let is_blank = self.is_blank();
         let has_version = self.version > Version::default();
-        there(is_blank != has_version, "a version of what is written")?;
+        ensure(is_blank != has_version, "a version of what is written")?;
         let has_gate = self.gate > Fence::default();
-        there(has_gate || !is_blank, "something written, or a gate")?;
+        ensure(has_gate || !is_blank, "something written, or a gate")?;
         let given = machine.zones.get(&self.zone).map(|zone| zone.fence);
-        there(
+        ensure(
             Some(self.gate.max(self.fence)) <= given,
             "a fence that was given",
         )
@@ -64,101 +64,101 @@ impl Restorable for LockMetadata {
 
 /// Whether the lock can be shared in this way. `counted` means that the share is counted in the
 /// lock's holder counts.
-fn is_shared_so(
+fn check_sharing(
     machine: &Machine,
     lock: Ref<Lock>,
     packed_mode: PackedMode,
     counted: bool,
 ) -> ValidationResult {
-    let lock = machine.locks.peek(lock);
-    let fits = match lock.and_then(|lock| machine.locks.counts(lock)) {
+    let lock = machine.locks.try_at(lock);
+    let fits = match lock.and_then(|lock| machine.locks.holder_counts(lock)) {
         None => {
             packed_mode.permits().is_none() && (!counted || packed_mode == PackedMode::EXCLUSIVE)
         }
         Some(HolderCounts::Modes(_)) => packed_mode.permits().is_none(),
         Some(HolderCounts::Permits { .. }) => packed_mode.permits().is_some(),
     };
-    there(fits, "a share as the lock's are")
+    ensure(fits, "a share as the lock's are")
 }
 
 impl Restorable for Lock {
-    fn check(&self, machine: &Machine) -> ValidationResult {
-        has(machine, self.counts, "an existing count of holders")?;
-        has_zone(machine, self.zone)
+    fn check_references(&self, machine: &Machine) -> ValidationResult {
+        check_ref(machine, self.counts, "an existing count of holders")?;
+        check_zone(machine, self.zone)
     }
 }
 
 impl Restorable for WaitQueue {
-    fn check(&self, machine: &Machine) -> ValidationResult {
-        let lock = machine.locks.peek(self.lock);
-        there(
+    fn check_references(&self, machine: &Machine) -> ValidationResult {
+        let lock = machine.locks.try_at(self.lock);
+        ensure(
             lock.is_some_and(|lock| lock.queue.is_none()),
             "an existing lock without another queue",
         )
     }
 
-    fn enlist(machine: &mut Machine, at: Ref<Self>) {
-        machine.queues.attach(at, &mut machine.locks);
+    fn link(machine: &mut Machine, at: Ref<Self>) {
+        machine.queues.attach_to_lock(at, &mut machine.locks);
     }
 }
 
 impl Restorable for Session {
-    fn check(&self, machine: &Machine) -> ValidationResult {
-        has_zone(machine, self.zone)?;
+    fn check_references(&self, machine: &Machine) -> ValidationResult {
+        check_zone(machine, self.zone)?;
         let connections = self.connections.as_ref();
-        there(
-            connections.is_none_or(|connections| connections.end() == self.deadline),
+        ensure(
+            connections.is_none_or(|connections| connections.deadline() == self.deadline),
             "a deadline as its servers hold it up",
         )
     }
 }
 
 impl Restorable for KeyedRequest {
-    fn check(&self, machine: &Machine) -> ValidationResult {
-        has_zone(machine, self.zone)
+    fn check_references(&self, machine: &Machine) -> ValidationResult {
+        check_zone(machine, self.zone)
     }
 }
 
 impl Restorable for User {
-    fn check(&self, machine: &Machine) -> ValidationResult {
-        has_zone(machine, self.zone)
+    fn check_references(&self, machine: &Machine) -> ValidationResult {
+        check_zone(machine, self.zone)
     }
 }
 
 impl Restorable for Grant {
-    fn check(&self, machine: &Machine) -> ValidationResult {
-        has_zone(machine, self.zone)?;
-        has(machine, self.session(), "an existing session")?;
-        has(machine, self.user, "an existing user")?;
-        has(machine, self.request, "an existing request")
+    fn check_references(&self, machine: &Machine) -> ValidationResult {
+        check_zone(machine, self.zone)?;
+        check_ref(machine, self.session(), "an existing session")?;
+        check_ref(machine, self.user, "an existing user")?;
+        check_ref(machine, self.request, "an existing request")
     }
 }
 
 impl Restorable for Hold {
-    fn check(&self, machine: &Machine) -> ValidationResult {
-        has(machine, Some(self.grant), "an existing grant")?;
-        has(machine, Some(self.lock), "an existing lock")?;
-        is_shared_so(machine, self.lock, self.packed_mode, true)
+    fn check_references(&self, machine: &Machine) -> ValidationResult {
+        check_ref(machine, Some(self.grant), "an existing grant")?;
+        check_ref(machine, Some(self.lock), "an existing lock")?;
+        check_sharing(machine, self.lock, self.packed_mode, true)
     }
 }
 
 impl Restorable for QueueEntry {
-    fn check(&self, machine: &Machine) -> ValidationResult {
-        let ticket = machine.tickets.peek(self.ticket);
-        there(ticket.is_some(), "an existing ticket")?;
-        let lock = machine.queues.peek(self.queue).map(|queue| queue.lock);
+    fn check_references(&self, machine: &Machine) -> ValidationResult {
+        let ticket = machine.tickets.try_at(self.ticket);
+        ensure(ticket.is_some(), "an existing ticket")?;
+        let lock = machine.queues.try_at(self.queue).map(|queue| queue.lock);
         let lock = lock.ok_or("an existing queue")?;
         let offered = ticket.is_some_and(|ticket| ticket.offered);
-        is_shared_so(machine, lock, self.packed_mode, offered)
+        check_sharing(machine, lock, self.packed_mode, offered)
     }
 }
 
 impl Restorable for Ticket {
-    fn check(&self, machine: &Machine) -> ValidationResult {
-        has_zone(machine, self.zone)?;
-        has(machine, self.session(), "an existing session")?;
-        has(machine, self.user(), "an existing user")?;
-        has(machine, self.converts(), "an existing grant")?;
-        has(machine, self.request(), "an existing request")
+    fn check_references(&self, machine: &Machine) -> ValidationResult {
+        check_zone(machine, self.zone)?;
+        check_ref(machine, self.session(), "an existing session")?;
+        check_ref(machine, self.user(), "an existing user")?;
+        check_ref(machine, self.converted_grant(), "an existing grant")?;
+        check_ref(machine, self.request(), "an existing request")
     }
 }

@@ -9,7 +9,7 @@ use crate::collections::hash_index::{HashIndex, NameHasher};
 use crate::collections::named_table::NamedTable;
 use crate::collections::ring::{self, RingLinks};
 use crate::collections::table::{Ref, Table};
-use crate::machine::integrity::audit::{AuditResult, must};
+use crate::machine::integrity::audit::{AuditResult, ensure};
 use crate::machine::store::holder_counts::PackedMode;
 use crate::machine::store::records::{Expiry, Grant, Hold, Lock, Session};
 use alloc::vec::Vec;
@@ -28,25 +28,25 @@ pub(in crate::machine) struct Grants {
 
 tables!(Grants in grants: NamedTable<Grant> { Grant in table, Hold in holds });
 
-fn entry_hash(session: Ref<Session>, lock: Ref<Lock>) -> u64 {
+fn reentry_hash(session: Ref<Session>, lock: Ref<Lock>) -> u64 {
     let name = u64::from(session.raw()) << 32 | u64::from(lock.raw());
     hash64(&name.to_le_bytes())
 }
 
 /// The hash under which a hold is in the index of re-entrant holds. `None` if it is not.
-fn entry_of(grants: &NamedTable<Grant>, hold: &Hold) -> Option<u64> {
+fn reentry_hash_of(grants: &NamedTable<Grant>, hold: &Hold) -> Option<u64> {
     let grant = grants.at(hold.grant);
     let session = grant.session().filter(|_| grant.entered > 0);
-    session.map(|session| entry_hash(session, hold.lock))
+    session.map(|session| reentry_hash(session, hold.lock))
 }
 
 /// The ring of the holds of one lock.
-fn of_lock(hold: &mut Hold) -> &mut RingLinks<Hold> {
+fn lock_ring(hold: &mut Hold) -> &mut RingLinks<Hold> {
     &mut hold.beside
 }
 
 /// The ring of the grants of one session.
-fn of_session(grant: &mut Grant) -> &mut RingLinks<Grant> {
+fn session_ring(grant: &mut Grant) -> &mut RingLinks<Grant> {
     let Some(Expiry::Session { beside, .. }) = grant.expiry_mut() else {
         panic!("only a session's grants are in its ring")
     };
@@ -66,8 +66,8 @@ impl Grants {
     }
 
     /// The number of locks that the grants of a zone hold.
-    pub(crate) fn held_in(&self, zone: ZoneId) -> usize {
-        self.held.of(zone)
+    pub(crate) fn held_count_in(&self, zone: ZoneId) -> usize {
+        self.held.get(zone)
     }
 
     pub(crate) fn hold(&self, at: Ref<Hold>) -> &Hold {
@@ -82,7 +82,7 @@ impl Grants {
     }
 
     /// The number of locks of a grant.
-    pub(crate) fn keys_held(&self, at: Ref<Grant>) -> usize {
+    pub(crate) fn key_count(&self, at: Ref<Grant>) -> usize {
         self.holds_of(self.table.at(at)).count()
     }
 
@@ -120,7 +120,7 @@ impl Grants {
     }
 
     /// The grants of a session from one of them, or from the newest, down to the oldest.
-    pub(crate) fn down_from(
+    pub(crate) fn in_session_descending(
         &self,
         session: &Session,
         first: Option<Ref<Grant>>,
@@ -137,12 +137,12 @@ impl Grants {
     }
 
     /// The grants of a session, in the order of their fences.
-    pub(crate) fn of(&self, session: &Session) -> impl Iterator<Item = Ref<Grant>> {
-        self.of_after(session, None)
+    pub(crate) fn in_session(&self, session: &Session) -> impl Iterator<Item = Ref<Grant>> {
+        self.in_session_after(session, None)
     }
 
     /// The grants of a session after one of them, or all.
-    pub(crate) fn of_after(
+    pub(crate) fn in_session_after(
         &self,
         session: &Session,
         last: Option<Ref<Grant>>,
@@ -156,13 +156,13 @@ impl Grants {
     }
 
     /// The session's hold of a lock by a re-entrant grant for which `is_meant` is true.
-    pub(crate) fn entered(
+    pub(crate) fn find_reentrant_hold(
         &self,
         session: Ref<Session>,
         lock: Ref<Lock>,
         is_meant: impl Fn(&Grant) -> bool,
     ) -> Option<Ref<Hold>> {
-        self.reentrant.find(entry_hash(session, lock), |at| {
+        self.reentrant.find(reentry_hash(session, lock), |at| {
             let hold = self.holds.at(at);
             let grant = self.table.at(hold.grant);
             hold.lock == lock && grant.session() == Some(session) && is_meant(grant)
@@ -173,13 +173,13 @@ impl Grants {
     pub(crate) fn insert(&mut self, grant: Grant, sessions: &mut Sessions) -> Ref<Grant> {
         let at = self.table.insert(grant);
         self.set_timer(at);
-        self.enlist(at, sessions);
+        self.link_into_session(at, sessions);
         at
     }
 
     /// Changes a grant, and moves its timer to its deadline. If the grant gets a session or loses
-    /// it, [`Self::join_session`] must follow, or [`Self::disown`] must precede.
-    pub(crate) fn change<T>(&mut self, at: Ref<Grant>, change: impl FnOnce(&mut Grant) -> T) -> T {
+    /// it, [`Self::join_session`] must follow, or [`Self::leave_session`] must precede.
+    pub(crate) fn update<T>(&mut self, at: Ref<Grant>, change: impl FnOnce(&mut Grant) -> T) -> T {
         let result = change(self.table.at_mut(at));
         self.set_timer(at);
         result
@@ -199,10 +199,10 @@ impl Grants {
         if let Some(session) = self.table.at(at).session() {
             sessions.at_mut(session).late_joins += 1;
         }
-        self.enlist(at, sessions);
+        self.link_into_session(at, sessions);
     }
 
-    fn enlist(&mut self, at: Ref<Grant>, sessions: &mut Sessions) {
+    fn link_into_session(&mut self, at: Ref<Grant>, sessions: &mut Sessions) {
         let grant = self.table.at(at);
         let (Some(session), fence) = (grant.session(), grant.fence) else {
             return;
@@ -214,7 +214,7 @@ impl Grants {
         };
         let mut next = first;
         loop {
-            let before = of_session(self.table.at_mut(next)).prev;
+            let before = session_ring(self.table.at_mut(next)).prev;
             if self.table.at(before).fence <= fence {
                 break;
             }
@@ -224,11 +224,11 @@ impl Grants {
                 break;
             }
         }
-        ring::push_back(&mut self.table, Some(next), at, of_session);
+        ring::push_back(&mut self.table, Some(next), at, session_ring);
     }
 
     /// Takes a grant from its session, if it has one: the session neither lists nor enters it.
-    pub(crate) fn disown(&mut self, at: Ref<Grant>, sessions: &mut Sessions) {
+    pub(crate) fn leave_session(&mut self, at: Ref<Grant>, sessions: &mut Sessions) {
         let grant = self.table.at(at);
         let Some(session) = grant.session() else {
             return;
@@ -236,11 +236,11 @@ impl Grants {
         let mut next = grant.holds.filter(|_| grant.entered > 0);
         while let Some(at) = next {
             let hold = self.holds.at(at);
-            self.reentrant.remove(entry_hash(session, hold.lock), at);
+            self.reentrant.remove(reentry_hash(session, hold.lock), at);
             next = hold.next;
         }
         let ring = &mut sessions.at_mut(session).grants;
-        *ring = ring::unlink(&mut self.table, *ring, at, of_session);
+        *ring = ring::unlink(&mut self.table, *ring, at, session_ring);
     }
 
     /// Gives a lock to the newest grant. Its locks are added from the last key to the first.
@@ -251,13 +251,13 @@ impl Grants {
         locks: &mut Locks,
         queues: &Queues,
     ) {
-        let at = self.holds.vacant();
-        self.holds.place(
+        let at = self.holds.next_free_ref();
+        self.holds.insert_at(
             at,
             Hold {
                 grant,
                 lock,
-                beside: RingLinks::alone(at),
+                beside: RingLinks::unlinked(at),
                 next: self.table.at_mut(grant).holds.replace(at),
                 packed_mode,
             },
@@ -268,24 +268,29 @@ impl Grants {
     /// Adds a hold to the end of the holders of its lock.
     fn join_holders(&mut self, at: Ref<Hold>, locks: &mut Locks, queues: &Queues) {
         let hold = self.holds.at(at);
-        locks.take(hold.lock, hold.packed_mode, queues);
-        if let Some(hash) = entry_of(&self.table, hold) {
-            let rehash = |at| entry_of(&self.table, self.holds.at(at)).unwrap_or(0);
+        locks.count_holder(hold.lock, hold.packed_mode, queues);
+        if let Some(hash) = reentry_hash_of(&self.table, hold) {
+            let rehash = |at| reentry_hash_of(&self.table, self.holds.at(at)).unwrap_or(0);
             self.reentrant.insert(hash, at, rehash);
         }
         let lock = locks.at_mut(hold.lock);
-        lock.holders = Some(ring::push_back(&mut self.holds, lock.holders, at, of_lock));
+        lock.holders = Some(ring::push_back(
+            &mut self.holds,
+            lock.holders,
+            at,
+            lock_ring,
+        ));
         self.held.add(lock.zone, 1);
     }
 
     /// Changes the mode in which a lock is held.
     pub(crate) fn set_mode(&mut self, at: Ref<Hold>, new: PackedMode, locks: &mut Locks) {
         let hold = self.holds.at_mut(at);
-        locks.reshare(hold.lock, hold.packed_mode, new);
+        locks.change_holder_mode(hold.lock, hold.packed_mode, new);
         hold.packed_mode = new;
     }
 
-    /// Removes a grant after [`Self::disown`], and passes each of its locks to `freed`.
+    /// Removes a grant after [`Self::leave_session`], and passes each of its locks to `freed`.
     pub(crate) fn remove(
         &mut self,
         at: Ref<Grant>,
@@ -295,10 +300,10 @@ impl Grants {
         let mut next = self.table.remove(at).holds;
         while let Some(at) = next {
             let hold = self.holds.at(at);
-            locks.give(hold.lock, hold.packed_mode);
+            locks.uncount_holder(hold.lock, hold.packed_mode);
             freed(hold.lock);
             let lock = locks.at_mut(hold.lock);
-            lock.holders = ring::unlink(&mut self.holds, lock.holders, at, of_lock);
+            lock.holders = ring::unlink(&mut self.holds, lock.holders, at, lock_ring);
             self.held.subtract(lock.zone, 1);
             next = self.holds.remove(at).next;
         }
@@ -312,17 +317,17 @@ impl Grants {
         queues: &Queues,
         sessions: &mut Sessions,
     ) -> AuditResult {
-        must(self.table.rebuild_index(), "a grant is found by its fence")?;
+        ensure(self.table.rebuild_index(), "a grant is found by its fence")?;
         let grants = self.table.iter().map(|(at, grant)| (grant.fence, at));
         let mut grants: Vec<(Fence, Ref<Grant>)> = grants.collect();
         grants.sort_unstable_by_key(|(fence, at)| (*fence, at.raw()));
         for (_, at) in grants {
             self.set_timer(at);
-            self.enlist(at, sessions);
+            self.link_into_session(at, sessions);
         }
         let holds = self.holds.iter();
         let holds = holds.map(|(at, hold)| (self.table.at(hold.grant).fence, hold.lock, at));
-        let holds = locks.in_order(holds.collect());
+        let holds = locks.sort_by_claim_and_key(holds.collect());
         for at in holds.iter().rev() {
             let hold = self.holds.at_mut(*at);
             hold.next = self.table.at_mut(hold.grant).holds.replace(*at);
@@ -337,13 +342,13 @@ impl Grants {
     pub(crate) fn audit(&self) -> AuditResult {
         let holds = || self.holds.iter().map(|(_, hold)| hold);
         let zones = holds().map(|hold| (self.table.at(hold.grant).zone, 1));
-        must(self.held.counts(zones), "zones count what is held")?;
+        ensure(self.held.matches_sums(zones), "zones count what is held")?;
         let entered = holds().filter(|hold| self.table.at(hold.grant).entered > 0);
         let is_indexed = entered.count() == self.reentrant.len();
-        must(is_indexed, "a session finds what it may enter again")?;
+        ensure(is_indexed, "a session finds what it may enter again")?;
         let ends = |grant: &Grant| grant.deadline() < ClusterTime::MAX;
-        must(
-            self.table.is_sound(ends),
+        ensure(
+            self.table.is_consistent(ends),
             "a grant is found, and ends in time",
         )
     }

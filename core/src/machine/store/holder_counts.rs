@@ -35,7 +35,7 @@ pub(in crate::machine) struct PackedMode(u32);
 impl PackedMode {
     pub(in crate::machine) const EXCLUSIVE: Self = Self(EXCLUSIVE);
 
-    pub(in crate::machine) const fn of(mode: Mode) -> Self {
+    pub(in crate::machine) const fn from_mode(mode: Mode) -> Self {
         Self(match mode {
             Mode::Null => 0,
             Mode::ConcurrentRead => 1,
@@ -48,7 +48,7 @@ impl PackedMode {
     }
 
     /// The mode, for a lock with this capacity.
-    pub(in crate::machine) const fn mode(self, capacity: Option<u32>) -> Mode {
+    pub(in crate::machine) const fn to_mode(self, capacity: Option<u32>) -> Mode {
         match self.0 {
             0 => Mode::Null,
             1 => Mode::ConcurrentRead,
@@ -87,20 +87,20 @@ impl PackedMode {
         }
     }
 
-    fn number(self) -> usize {
+    fn table_index(self) -> usize {
         usize::try_from(self.0).unwrap_or(MODES)
     }
 }
 
 /// For each mode, the modes that may be held together with it, as a bit for each number.
-const BESIDE: [u8; MODES] = [
+const COMPATIBLE_MODES: [u8; MODES] = [
     0b11_1111, 0b01_1111, 0b00_0111, 0b00_1011, 0b00_0011, 0b00_0001,
 ];
 
 /// Whether two modes may be held together. Permits may, within the capacity.
-pub(in crate::machine) fn compatible(a: PackedMode, b: PackedMode) -> bool {
-    match (BESIDE.get(a.number()), b.permits()) {
-        (Some(beside), None) => beside >> b.number() & 1 == 1,
+pub(in crate::machine) fn are_compatible(a: PackedMode, b: PackedMode) -> bool {
+    match (COMPATIBLE_MODES.get(a.table_index()), b.permits()) {
+        (Some(beside), None) => beside >> b.table_index() & 1 == 1,
         (None, Some(_)) => true,
         (Some(_), Some(_)) | (None, None) => false,
     }
@@ -110,7 +110,10 @@ pub(in crate::machine) fn compatible(a: PackedMode, b: PackedMode) -> bool {
 /// compatible with the first is compatible with the second. Permits cover nothing, because each
 /// claim takes its own.
 pub(in crate::machine) fn covers(held: PackedMode, asked: PackedMode) -> bool {
-    match (BESIDE.get(held.number()), BESIDE.get(asked.number())) {
+    match (
+        COMPATIBLE_MODES.get(held.table_index()),
+        COMPATIBLE_MODES.get(asked.table_index()),
+    ) {
         (Some(held), Some(asked)) => held & !asked == 0,
         (Some(_) | None, Some(_) | None) => false,
     }
@@ -136,8 +139,11 @@ impl Mode {
             let n = n.min(other);
             return Self::Permits { n, capacity };
         }
-        let both = [self, other].map(PackedMode::of);
-        let covered = |mode: &Self| both.iter().all(|one| covers(*one, PackedMode::of(*mode)));
+        let both = [self, other].map(PackedMode::from_mode);
+        let covered = |mode: &Self| {
+            both.iter()
+                .all(|one| covers(*one, PackedMode::from_mode(*mode)))
+        };
         BY_STRENGTH.into_iter().find(covered).unwrap_or(self)
     }
 }
@@ -158,17 +164,17 @@ pub(in crate::machine) enum HolderCounts {
 
 impl HolderCounts {
     /// The counts for a lock that is free, or `taken` by one exclusive holder.
-    pub(in crate::machine) fn beside(taken: bool) -> Self {
+    pub(in crate::machine) fn for_modes(taken: bool) -> Self {
         Self::Modes([0, 0, 0, 0, 0, u32::from(taken)])
     }
 
-    pub(in crate::machine) const fn of_permits(capacity: u32) -> Self {
+    pub(in crate::machine) const fn for_permits(capacity: u32) -> Self {
         Self::Permits { capacity, taken: 0 }
     }
 
     /// Whether another claim fits in, or whether a holder could have `packed_mode` instead of its `old`
     /// one.
-    pub(in crate::machine) fn has_room_for(
+    pub(in crate::machine) fn can_admit(
         &self,
         packed_mode: PackedMode,
         old: Option<PackedMode>,
@@ -176,7 +182,7 @@ impl HolderCounts {
         match self {
             Self::Modes(counts) => (0..).zip(counts).all(|(mode, count)| {
                 let own = u32::from(old == Some(PackedMode(mode)));
-                *count <= own || compatible(PackedMode(mode), packed_mode)
+                *count <= own || are_compatible(PackedMode(mode), packed_mode)
             }),
             Self::Permits { capacity, taken } => packed_mode.permits().is_some_and(|n| {
                 let own = old.and_then(PackedMode::permits).unwrap_or(0);
@@ -188,13 +194,15 @@ impl HolderCounts {
         }
     }
 
-    fn count(&mut self, packed_mode: PackedMode, change: impl Fn(u64) -> Option<u64>) {
+    fn adjust(&mut self, packed_mode: PackedMode, change: impl Fn(u64) -> Option<u64>) {
         let changed = match (&mut *self, packed_mode.permits()) {
-            (Self::Modes(counts), None) => counts.get_mut(packed_mode.number()).and_then(|count| {
-                let changed = change(u64::from(*count))?;
-                *count = u32::try_from(changed).ok()?;
-                Some(())
-            }),
+            (Self::Modes(counts), None) => {
+                counts.get_mut(packed_mode.table_index()).and_then(|count| {
+                    let changed = change(u64::from(*count))?;
+                    *count = u32::try_from(changed).ok()?;
+                    Some(())
+                })
+            }
             (Self::Permits { taken, .. }, Some(_)) => change(*taken).map(|changed| {
                 *taken = changed;
             }),
@@ -208,13 +216,13 @@ impl HolderCounts {
 
     pub(in crate::machine) fn add(&mut self, packed_mode: PackedMode) {
         let n = u64::from(packed_mode.permits().unwrap_or(1));
-        self.count(packed_mode, |count| count.checked_add(n));
+        self.adjust(packed_mode, |count| count.checked_add(n));
     }
 
     /// Returns true if the record is no longer needed.
     pub(in crate::machine) fn remove(&mut self, packed_mode: PackedMode) -> bool {
         let n = u64::from(packed_mode.permits().unwrap_or(1));
-        self.count(packed_mode, |count| count.checked_sub(n));
+        self.adjust(packed_mode, |count| count.checked_sub(n));
         match self {
             Self::Modes([shared @ .., _]) => shared.iter().all(|count| *count == 0),
             Self::Permits { .. } => false,
@@ -235,14 +243,14 @@ pub(in crate::machine) struct ConversionCounts {
 
 impl ConversionCounts {
     pub(in crate::machine) fn add(&mut self, old: PackedMode, new: PackedMode) {
-        self.count(old, new, |count, n| count.checked_add(n));
+        self.adjust(old, new, |count, n| count.checked_add(n));
     }
 
     pub(in crate::machine) fn remove(&mut self, old: PackedMode, new: PackedMode) {
-        self.count(old, new, |count, n| count.checked_sub(n));
+        self.adjust(old, new, |count, n| count.checked_sub(n));
     }
 
-    fn count(
+    fn adjust(
         &mut self,
         old: PackedMode,
         new: PackedMode,
@@ -250,7 +258,7 @@ impl ConversionCounts {
     ) {
         let counted = match old.permits() {
             Some(n) => change(self.held, n.into()).map(|held| self.held = held),
-            None => self.targets.get_mut(new.number()).and_then(|count| {
+            None => self.targets.get_mut(new.table_index()).and_then(|count| {
                 let changed = change(u64::from(*count), 1)?;
                 *count = u32::try_from(changed).ok()?;
                 Some(())
@@ -260,13 +268,13 @@ impl ConversionCounts {
     }
 
     /// Whether a conversion waits for holders in this mode.
-    pub(in crate::machine) fn waits_for(&self, held: PackedMode) -> bool {
+    pub(in crate::machine) fn is_waiting_for(&self, held: PackedMode) -> bool {
         let mut targets = (0..).zip(&self.targets);
-        targets.any(|(mode, count)| *count > 0 && !compatible(PackedMode(mode), held))
+        targets.any(|(mode, count)| *count > 0 && !are_compatible(PackedMode(mode), held))
     }
 
     /// The permits of the other converting grants, if one of them has `own` permits.
-    pub(in crate::machine) const fn kept_beside(&self, own: u64) -> u64 {
+    pub(in crate::machine) const fn permits_of_others(&self, own: u64) -> u64 {
         self.held.saturating_sub(own)
     }
 }
@@ -274,17 +282,17 @@ impl ConversionCounts {
 impl Machine {
     /// Whether the first claim of a queue could get the lock, or a holder `packed_mode` instead of its
     /// `old` one.
-    pub(in crate::machine) fn fits(
+    pub(in crate::machine) fn can_admit(
         &self,
         lock: &Lock,
         packed_mode: PackedMode,
         old: Option<PackedMode>,
     ) -> bool {
-        match self.locks.counts(lock) {
-            Some(counts) => counts.has_room_for(packed_mode, old),
+        match self.locks.holder_counts(lock) {
+            Some(counts) => counts.can_admit(packed_mode, old),
             None => {
                 let is_its_own = old.is_some() || !self.queues.is_taken(lock);
-                is_its_own || compatible(PackedMode::EXCLUSIVE, packed_mode)
+                is_its_own || are_compatible(PackedMode::EXCLUSIVE, packed_mode)
             }
         }
     }

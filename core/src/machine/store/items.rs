@@ -12,7 +12,7 @@ use crate::base::time::ClusterTime;
 use crate::collections::hash_index::NameHasher;
 use crate::collections::named_table::NamedTable;
 use crate::collections::table::{Ref, Table};
-use crate::machine::integrity::audit::{AuditResult, must};
+use crate::machine::integrity::audit::{AuditResult, ensure};
 use crate::machine::work_queue::{Item, ItemState};
 use crate::protocol::key::Key;
 use crate::protocol::worker_request::ChannelOrder;
@@ -54,7 +54,7 @@ pub(in crate::machine) struct Channel {
     pub(in crate::machine) zone: ZoneId,
     pub(in crate::machine) key: Key,
     queue: Ref<WorkQueue>,
-    /// Its items by [`Item::place`]. The channel is ready if the first one is waiting.
+    /// Its items by [`Item::channel_position`]. The channel is ready if the first one is waiting.
     items: BTreeMap<(u64, ItemId), Ref<Item>>,
 }
 
@@ -129,7 +129,7 @@ tables!(Items in items: NamedTable<Item> {
 });
 
 impl ItemCounts {
-    fn count(&mut self, item: &Item, change: fn(usize, usize) -> usize) {
+    fn adjust(&mut self, item: &Item, change: fn(usize, usize) -> usize) {
         self.items = change(self.items, 1);
         self.bytes = change(self.bytes, item.size());
         self.taken = change(self.taken, (item.state == ItemState::Taken).into());
@@ -143,12 +143,12 @@ impl WorkQueue {
     }
 
     /// The number of channels whose next item waits for a worker.
-    pub(crate) const fn ready(&self) -> usize {
+    pub(crate) const fn ready_count(&self) -> usize {
         self.ready
     }
 
     /// When the oldest item that has not failed was pushed.
-    pub(crate) fn oldest(&self) -> Option<ClusterTime> {
+    pub(crate) fn oldest_push_time(&self) -> Option<ClusterTime> {
         self.open.values().next().copied()
     }
 }
@@ -165,7 +165,7 @@ impl Items {
     }
 
     pub(crate) fn bytes_in(&self, zone: ZoneId) -> usize {
-        self.bytes.of(zone)
+        self.bytes.get(zone)
     }
 
     pub(crate) fn queue(&self, zone: ZoneId, name: &str) -> Option<&WorkQueue> {
@@ -183,11 +183,11 @@ impl Items {
         zone: ZoneId,
         from: Bound<&str>,
     ) -> impl Iterator<Item = &'a WorkQueue> + use<'a> {
-        self.queues.listed(zone, from).map(|(_, queue)| queue)
+        self.queues.iter_from(zone, from).map(|(_, queue)| queue)
     }
 
     /// The items of a queue from a number on, in order.
-    pub(crate) fn of<'a>(
+    pub(crate) fn in_queue<'a>(
         &'a self,
         queue: &'a WorkQueue,
         from: Bound<ItemId>,
@@ -197,19 +197,19 @@ impl Items {
     }
 
     /// The first item of a channel.
-    pub(crate) fn first_of(&self, zone: ZoneId, channel: &[u8]) -> Option<Ref<Item>> {
+    pub(crate) fn first_in_channel(&self, zone: ZoneId, channel: &[u8]) -> Option<Ref<Item>> {
         let channel = self.channels.get(zone, channel)?;
         channel.items.values().next().copied()
     }
 
     /// The last item of a channel.
-    pub(crate) fn last_of(&self, zone: ZoneId, channel: &[u8]) -> Option<Ref<Item>> {
+    pub(crate) fn last_in_channel(&self, zone: ZoneId, channel: &[u8]) -> Option<Ref<Item>> {
         let channel = self.channels.get(zone, channel)?;
         channel.items.values().next_back().copied()
     }
 
     /// The next items of the ready channels of a queue that are in none of its groups, or in one of these.
-    pub(crate) fn ready<'a>(
+    pub(crate) fn walk_ready<'a>(
         &'a self,
         queue: &'a WorkQueue,
         groups: &[Ref<ChannelGroup>],
@@ -238,12 +238,12 @@ impl Items {
     /// Where a walk comes to an item. `None` unless it is the next one of a ready channel.
     pub(crate) fn position_in(&self, walk: ChannelWalk, item: &Item) -> Option<WalkPosition> {
         let channel = item.channel.as_bytes();
-        let next = self.next_item(self.channels.named(item.zone, channel)?)?;
+        let next = self.next_item(self.channels.find(item.zone, channel)?)?;
         (next.id == item.id).then(|| next.position_in(walk, hash64(channel)))
     }
 
     /// The hash at which the round robin of the workers with this key continues.
-    pub(crate) fn next_turn(&self, zone: ZoneId, workers: &Key) -> u64 {
+    pub(crate) fn round_robin_cursor(&self, zone: ZoneId, workers: &Key) -> u64 {
         let (cursor, own) = (
             self.cursors.get(zone, workers.queue()),
             hash64(workers.as_bytes()),
@@ -253,18 +253,15 @@ impl Items {
     }
 
     /// Lets a round robin continue after the channel of this turn.
-    pub(crate) fn pass(
+    pub(crate) fn advance_round_robin(
         &mut self,
         zone: ZoneId,
         RoundRobinTurn { workers, channel }: &RoundRobinTurn,
     ) {
-        let at = self
-            .cursors
-            .named(zone, channel.queue())
-            .unwrap_or_else(|| {
-                let (queue, last) = (channel.queue().into(), Vec::new());
-                self.cursors.insert(RoundRobinCursor { zone, queue, last })
-            });
+        let at = self.cursors.find(zone, channel.queue()).unwrap_or_else(|| {
+            let (queue, last) = (channel.queue().into(), Vec::new());
+            self.cursors.insert(RoundRobinCursor { zone, queue, last })
+        });
         let (last, own) = (
             &mut self.cursors.at_mut(at).last,
             hash64(workers.as_bytes()),
@@ -275,71 +272,71 @@ impl Items {
     }
 
     pub(crate) fn insert(&mut self, mut item: Item) -> Ref<Item> {
-        let known = self.channels.named(item.zone, item.channel.as_bytes());
+        let known = self.channels.find(item.zone, item.channel.as_bytes());
         // The command's bytes would keep its whole entry in memory.
         let add = || self.add_channel(item.zone, Key::copied(item.channel.as_bytes()));
         let channel = known.unwrap_or_else(add);
         item.channel = self.channels.at(channel).key.clone();
         let at = self.table.insert(item);
-        self.edit(channel, |items| items.add_to(channel, at));
+        self.edit_channel(channel, |items| items.add_to_channel(channel, at));
         at
     }
 
     /// Adds an item of the table to its channel and its queue.
-    fn add_to(&mut self, channel: Ref<Channel>, at: Ref<Item>) {
+    fn add_to_channel(&mut self, channel: Ref<Channel>, at: Ref<Item>) {
         let queue = self.queues.at_mut(self.channels.at(channel).queue);
         queue.all.insert(self.table.at(at).id, at);
-        self.enlist(channel, at, false);
+        self.index_item(channel, at, false);
     }
 
     /// Changes the marks of the next item of a ready channel.
-    pub(crate) fn mark(&mut self, at: Ref<Item>, change: impl FnOnce(&mut SearchMarks)) {
-        let channel = self.channel_for(at);
-        self.edit(channel, |items| change(&mut items.table.at_mut(at).marks));
+    pub(crate) fn update_marks(&mut self, at: Ref<Item>, change: impl FnOnce(&mut SearchMarks)) {
+        let channel = self.ensure_channel(at);
+        self.edit_channel(channel, |items| change(&mut items.table.at_mut(at).marks));
     }
 
     /// Forgets which workers accept a channel, because its taints change.
     pub(crate) fn forget_verdicts(&mut self, zone: ZoneId, channel: &[u8]) {
-        if let Some(first) = self.first_of(zone, channel) {
-            self.mark(first, |marks| marks.verdicts = WorkerVerdicts::default());
+        if let Some(first) = self.first_in_channel(zone, channel) {
+            self.update_marks(first, |marks| marks.verdicts = WorkerVerdicts::default());
         }
     }
 
     /// Changes an item, except for its number, its channel and the time of its push.
-    pub(crate) fn change(&mut self, at: Ref<Item>, change: impl FnOnce(&mut Item)) {
-        let channel = self.channel_for(at);
-        self.edit(channel, |items| {
-            let was_open = items.delist(channel, at);
+    pub(crate) fn update(&mut self, at: Ref<Item>, change: impl FnOnce(&mut Item)) {
+        let channel = self.ensure_channel(at);
+        self.edit_channel(channel, |items| {
+            let was_open = items.unindex_item(channel, at);
             change(items.table.at_mut(at));
-            items.enlist(channel, at, was_open);
+            items.index_item(channel, at, was_open);
         });
     }
 
     pub(crate) fn remove(&mut self, at: Ref<Item>) {
-        let (zone, channel) = (self.table.at(at).zone, self.channel_for(at));
-        self.edit(channel, |items| {
-            items.delist(channel, at);
+        let (zone, channel) = (self.table.at(at).zone, self.ensure_channel(at));
+        self.edit_channel(channel, |items| {
+            items.unindex_item(channel, at);
             let queue = items.queues.at_mut(items.channels.at(channel).queue);
             let id = items.table.remove(at).id;
             queue.all.remove(&id);
             queue.open.remove(&id);
         });
-        self.tidy_up_kinds(zone);
+        self.forget_kinds_if_empty(zone);
     }
 
     /// The channel of an item. It is added if there is none, as for a failed item.
-    fn channel_for(&mut self, at: Ref<Item>) -> Ref<Channel> {
+    fn ensure_channel(&mut self, at: Ref<Item>) -> Ref<Channel> {
         let item = self.table.at(at);
-        match self.channels.named(item.zone, item.channel.as_bytes()) {
+        match self.channels.find(item.zone, item.channel.as_bytes()) {
             Some(channel) => channel,
             None => self.add_channel(item.zone, item.channel.clone()),
         }
     }
 
-    /// Adds an empty channel, and its queue if that is new too. [`Self::edit`] must follow.
+    /// Adds an empty channel, and its queue if that is new too. [`Self::edit_channel`] must follow.
     fn add_channel(&mut self, zone: ZoneId, key: Key) -> Ref<Channel> {
         let name = key.queue();
-        let queue = self.queues.named(zone, name).unwrap_or_else(|| {
+        let queue = self.queues.find(zone, name).unwrap_or_else(|| {
             let name = name.into();
             self.queues.insert(WorkQueue {
                 zone,
@@ -357,18 +354,23 @@ impl Items {
     }
 
     /// Changes the items of a channel, and then its position among the ready channels.
-    fn edit(&mut self, at: Ref<Channel>, edit: impl FnOnce(&mut Self)) {
+    fn edit_channel(&mut self, at: Ref<Channel>, edit: impl FnOnce(&mut Self)) {
         let before = self.next_item(at);
         edit(self);
         let after = self.next_item(at);
         if before != after {
-            self.relist(at, before.as_ref(), after.as_ref());
+            self.reindex_channel(at, before.as_ref(), after.as_ref());
         }
-        self.tidy_up(at);
+        self.remove_channel_if_empty(at);
     }
 
     /// Moves a channel among the ready ones, after its next item has changed.
-    fn relist(&mut self, at: Ref<Channel>, before: Option<&NextItem>, after: Option<&NextItem>) {
+    fn reindex_channel(
+        &mut self,
+        at: Ref<Channel>,
+        before: Option<&NextItem>,
+        after: Option<&NextItem>,
+    ) {
         self.channels.count_visits(RELIST_VISITS);
         let channel = self.channels.at(at);
         let (hash, queue) = (
@@ -377,23 +379,23 @@ impl Items {
         );
         if let Some(before) = before {
             queue.ready -= 1;
-            set_of(queue, &mut self.parked, before).remove(hash, before);
+            ready_set_of(queue, &mut self.parked, before).remove(hash, before);
         }
         if let Some(after) = after {
             let id = after.id.get().to_le_bytes();
             let weight = self.table.hasher().hash(channel.zone, &id);
             queue.ready += 1;
-            set_of(queue, &mut self.parked, after).insert(hash, after, weight);
+            ready_set_of(queue, &mut self.parked, after).insert(hash, after, weight);
         }
         let Some(before) = before.filter(|it| it.marks != SearchMarks::default()) else {
             return;
         };
         let is_next = after.is_some_and(|after| after.at == before.at);
-        if !is_next && self.table.peek(before.at).is_some() {
+        if !is_next && self.table.try_at(before.at).is_some() {
             self.table.at_mut(before.at).marks = SearchMarks::default();
         }
         if let Some(group) = before.marks.group {
-            self.tidy_up_group(group);
+            self.remove_group_if_empty(group);
         }
     }
 
@@ -412,12 +414,12 @@ impl Items {
 
     /// Adds an item to its channel, its queue and the timers. `was_open` tells whether the queue still
     /// has it among its open items.
-    fn enlist(&mut self, channel: Ref<Channel>, at: Ref<Item>, was_open: bool) {
+    fn index_item(&mut self, channel: Ref<Channel>, at: Ref<Item>, was_open: bool) {
         let (item, channel) = (self.table.at(at), self.channels.at_mut(channel));
         let queue = self.queues.at_mut(channel.queue);
-        queue.counts.count(item, |sum, own| sum + own);
+        queue.counts.adjust(item, |sum, own| sum + own);
         self.bytes.add(item.zone, item.size());
-        if let Some(place) = item.place() {
+        if let Some(place) = item.channel_position() {
             channel.items.insert(place, at);
             if !was_open {
                 queue.open.insert(item.id, item.since);
@@ -430,26 +432,26 @@ impl Items {
         }
     }
 
-    /// Undoes [`Self::enlist`], except that an open item stays one. Returns whether it is open.
-    fn delist(&mut self, channel: Ref<Channel>, at: Ref<Item>) -> bool {
+    /// Undoes [`Self::index_item`], except that an open item stays one. Returns whether it is open.
+    fn unindex_item(&mut self, channel: Ref<Channel>, at: Ref<Item>) -> bool {
         self.table.stop_timer(at);
         let (item, channel) = (self.table.at(at), self.channels.at_mut(channel));
         let queue = self.queues.at_mut(channel.queue);
-        queue.counts.count(item, |sum, own| sum - own);
+        queue.counts.adjust(item, |sum, own| sum - own);
         self.bytes.subtract(item.zone, item.size());
-        let place = item.place();
+        let place = item.channel_position();
         place.is_some_and(|place| channel.items.remove(&place).is_some())
     }
 
     /// Removes a channel and its queue if they are empty.
-    fn tidy_up(&mut self, channel: Ref<Channel>) {
+    fn remove_channel_if_empty(&mut self, channel: Ref<Channel>) {
         if !self.channels.at(channel).items.is_empty() {
             return;
         }
         let queue = self.channels.remove(channel).queue;
         if self.queues.at(queue).counts.items == 0 {
             let queue = self.queues.remove(queue);
-            if let Some(cursor) = self.cursors.named(queue.zone, &queue.name) {
+            if let Some(cursor) = self.cursors.find(queue.zone, &queue.name) {
                 self.cursors.remove(cursor);
             }
         }
@@ -457,86 +459,90 @@ impl Items {
 
     /// Builds channels, queues and timers, after a snapshot was read.
     pub(crate) fn rebuild(&mut self) -> AuditResult {
-        must(self.table.rebuild_index(), "an item is found by its number")?;
-        must(self.cursors.rebuild_index(), "a queue has one cursor")?;
+        ensure(self.table.rebuild_index(), "an item is found by its number")?;
+        ensure(self.cursors.rebuild_index(), "a queue has one cursor")?;
         let all: Vec<Ref<Item>> = self.table.iter().map(|(at, _)| at).collect();
         for at in all {
-            let channel = self.channel_for(at);
-            self.add_to(channel, at);
-            self.tidy_up(channel);
+            let channel = self.ensure_channel(at);
+            self.add_to_channel(channel, at);
+            self.remove_channel_if_empty(channel);
         }
         for (at, item) in self.table.iter() {
-            must(
-                self.may_have_marks(at, item),
+            ensure(
+                self.has_valid_marks(at, item),
                 "a ready channel has the marks",
             )?;
         }
         let all: Vec<Ref<Channel>> = self.channels.iter().map(|(at, _)| at).collect();
         for at in all {
-            self.relist(at, None, self.next_item(at).as_ref());
+            self.reindex_channel(at, None, self.next_item(at).as_ref());
         }
         self.rebuild_groups()?;
         self.rebuild_kinds()?;
         let mut cursors = self.cursors.iter();
         let have_queues = cursors.all(|(_, it)| self.queue(it.zone, &it.queue).is_some());
-        must(have_queues, "a queue without items has no cursor")
+        ensure(have_queues, "a queue without items has no cursor")
     }
 
     /// Whether an item has no marks, or is the next one of a ready channel in a group of its queue.
-    fn may_have_marks(&self, at: Ref<Item>, item: &Item) -> bool {
+    fn has_valid_marks(&self, at: Ref<Item>, item: &Item) -> bool {
         let is_own =
             |group: &ChannelGroup| group.zone == item.zone && *group.queue == *item.channel.queue();
         let group = item.marks.group;
         item.marks == SearchMarks::default()
             || item.state == ItemState::Waiting
-                && self.first_of(item.zone, item.channel.as_bytes()) == Some(at)
-                && group.is_none_or(|group| self.groups.peek(group).is_some_and(is_own))
+                && self.first_in_channel(item.zone, item.channel.as_bytes()) == Some(at)
+                && group.is_none_or(|group| self.groups.try_at(group).is_some_and(is_own))
     }
 
     /// Checks all that is derived, by building it again.
     pub(crate) fn audit(&self) -> AuditResult {
         let is_timed = |item: &Item| item.state.is_timed();
-        let is_sound = self.table.is_sound(is_timed);
-        must(is_sound, "an item is found, and its state ends in time")?;
+        let is_sound = self.table.is_consistent(is_timed);
+        ensure(is_sound, "an item is found, and its state ends in time")?;
         let sizes = self.table.iter().map(|(_, item)| (item.zone, item.size()));
-        must(self.bytes.counts(sizes), "zones count the bytes of items")?;
+        ensure(
+            self.bytes.matches_sums(sizes),
+            "zones count the bytes of items",
+        )?;
         let mut again = Self::default();
-        copy(&self.table, &mut again.table);
-        copy(&self.cursors, &mut again.cursors);
-        copy(&self.groups, &mut again.groups);
-        copy(&self.reopenings, &mut again.reopenings);
-        copy(&self.kinds, &mut again.kinds);
+        copy_table(&self.table, &mut again.table);
+        copy_table(&self.cursors, &mut again.cursors);
+        copy_table(&self.groups, &mut again.groups);
+        copy_table(&self.reopenings, &mut again.reopenings);
+        copy_table(&self.kinds, &mut again.kinds);
         again.rebuild()?;
         let is_same = self.channels.iter().all(|(_, own)| {
             let other = again.channels.get(own.zone, own.key.as_bytes());
             other.is_some_and(|other| other.items == own.items)
         });
         let are_all = self.channels.len() == again.channels.len();
-        must(is_same && are_all, "a channel has its items in order")?;
+        ensure(is_same && are_all, "a channel has its items in order")?;
         let is_same = self.parked.iter().all(|(slot, own)| {
             let other = again.parked.get(slot);
-            other.is_some_and(|other| own.agrees_with(other))
+            other.is_some_and(|other| own.is_equivalent_to(other))
         });
         let are_indexed = self.parked.len() == again.parked.len()
             && (&self.group_index, &self.pending) == (&again.group_index, &again.pending)
             && self.kinds_by_zone == again.kinds_by_zone;
-        must(is_same && are_indexed, "a group knows its channels")?;
+        ensure(is_same && are_indexed, "a group knows its channels")?;
         let is_same = self.queues().all(|own| {
             let other = again.queue(own.zone, &own.name);
             other.is_some_and(|it| {
                 (it.counts, &it.open, it.ready) == (own.counts, &own.open, own.ready)
                     && (&it.all, &it.groups) == (&own.all, &own.groups)
                     && it.groups_by_room == own.groups_by_room
-                    && own.ungrouped.agrees_with(&it.ungrouped)
+                    && own.ungrouped.is_equivalent_to(&it.ungrouped)
             })
         });
-        let are_all = self.queues.len() == again.queues.len() && self.queues.is_sound(|_| false);
-        must(is_same && are_all, "a queue knows its ready channels")
+        let are_all =
+            self.queues.len() == again.queues.len() && self.queues.is_consistent(|_| false);
+        ensure(is_same && are_all, "a queue knows its ready channels")
     }
 }
 
 /// The set of ready channels that lists the channel of this item.
-fn set_of<'a>(
+fn ready_set_of<'a>(
     queue: &'a mut WorkQueue,
     parked: &'a mut BTreeMap<u32, ReadyChannels>,
     next: &NextItem,
@@ -547,6 +553,7 @@ fn set_of<'a>(
     }
 }
 
-fn copy<T: Clone>(from: &Table<T>, to: &mut Table<T>) {
-    from.iter().for_each(|(at, it)| to.place(at, it.clone()));
+fn copy_table<T: Clone>(from: &Table<T>, to: &mut Table<T>) {
+    from.iter()
+        .for_each(|(at, it)| to.insert_at(at, it.clone()));
 }

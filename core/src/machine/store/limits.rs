@@ -12,7 +12,7 @@ use crate::base::name_pairs::RawPair;
 use crate::collections::hash_index::{HashIndex, NameHasher};
 use crate::collections::named_table::NamedTable;
 use crate::collections::table::Ref;
-use crate::machine::integrity::audit::{AuditResult, must};
+use crate::machine::integrity::audit::{AuditResult, ensure};
 use crate::machine::limit::Limit;
 use crate::protocol::answer::{Refusal, Table};
 use crate::protocol::key::Key;
@@ -41,7 +41,7 @@ tables!(LimitRules in rules: NamedTable<Limit> { Limit in table });
 
 /// The path of the root of a trie: that of the overrides of a limit, or that of all limits. No name of
 /// a pair begins with the byte ff.
-fn root(overridden: Option<&str>) -> Vec<u8> {
+fn root_path(overridden: Option<&str>) -> Vec<u8> {
     let mut path = Vec::with_capacity(128);
     if let Some(limit) = overridden {
         path.push(0xff);
@@ -52,10 +52,10 @@ fn root(overridden: Option<&str>) -> Vec<u8> {
 }
 
 /// The hashes of the nodes between the root and a limit, and that of its own node.
-fn nodes(hasher: NameHasher, limit: &Limit) -> (Vec<u64>, u64) {
-    let (mut path, mut before) = (root(limit.overrides()), Vec::new());
-    for pair in limit.group.raw() {
-        pair.write(&mut path);
+fn path_hashes(hasher: NameHasher, limit: &Limit) -> (Vec<u64>, u64) {
+    let (mut path, mut before) = (root_path(limit.overridden_name()), Vec::new());
+    for pair in limit.group.raw_pairs() {
+        pair.encode(&mut path);
         before.push(hasher.hash(limit.zone, &path));
     }
     let own = before.pop().unwrap_or_default();
@@ -95,68 +95,68 @@ impl LimitRules {
 
     /// The number of limits and overrides of a zone.
     pub(crate) fn count_in(&self, zone: ZoneId) -> usize {
-        self.counts.of(zone)
+        self.counts.get(zone)
     }
 
-    fn is_inner(&self, hash: u64) -> bool {
+    fn is_inner_node(&self, hash: u64) -> bool {
         self.inner.find(hash, |(node, _)| *node == hash).is_some()
     }
 
     /// Whether a limit has overrides.
     pub(crate) fn has_overrides(&self, limit: &Limit) -> bool {
-        let at = self.table.named(limit.zone, &limit.name);
+        let at = self.table.find(limit.zone, &limit.name);
         at.is_some_and(|at| self.overrides.contains_key(&at.raw()))
     }
 
     /// The slot of the limit that an override belongs to.
     fn slot_of_overridden(&self, limit: &Limit) -> Option<u32> {
         self.table
-            .named(limit.zone, limit.overrides()?)
+            .find(limit.zone, limit.overridden_name()?)
             .map(Ref::raw)
     }
 
-    fn at_node(&self, hash: u64, of: (ZoneId, Option<&str>, &[u8])) -> Option<Ref<Limit>> {
+    fn limit_at_node(&self, hash: u64, of: (ZoneId, Option<&str>, &[u8])) -> Option<Ref<Limit>> {
         self.by_path.find(hash, |at| {
             let limit = self.table.at(at);
             (
                 limit.zone,
-                limit.overrides(),
+                limit.overridden_name(),
                 limit.group.as_key().as_bytes(),
             ) == of
         })
     }
 
     /// The limit with the same group, or the override of the same limit with the same group.
-    pub(crate) fn with_group_of(&self, limit: &Limit) -> Option<&Limit> {
-        let (_, hash) = nodes(self.hasher(), limit);
+    pub(crate) fn find_same_group(&self, limit: &Limit) -> Option<&Limit> {
+        let (_, hash) = path_hashes(self.hasher(), limit);
         let group = limit.group.as_key().as_bytes();
-        let found = self.at_node(hash, (limit.zone, limit.overrides(), group));
+        let found = self.limit_at_node(hash, (limit.zone, limit.overridden_name(), group));
         found.map(|at| self.table.at(at))
     }
 
     /// The limits and overrides that apply to a claim with these pairs. Overrides follow their limit.
-    pub(crate) fn applying(
+    pub(crate) fn find_applicable(
         &self,
         zone: ZoneId,
         pairs: &[u8],
     ) -> Result<Vec<ApplicableLimit<'_>>, Refusal> {
         let mut found = Vec::new();
-        if self.counts.of(zone) > 0 {
+        if self.counts.get(zone) > 0 {
             found.reserve(USUAL_LIMITS);
-            self.search((zone, None), pairs, &mut found);
+            self.search_trie((zone, None), pairs, &mut found);
         }
         let what = Table::Applying;
         let are_few = found.len() <= CLAIM_LIMITS_MAX;
         are_few.then_some(found).ok_or(Refusal::Quota { what })
     }
 
-    fn search<'r>(
+    fn search_trie<'r>(
         &'r self,
         (zone, overridden): (ZoneId, Option<&'r str>),
         pairs: &[u8],
         found: &mut Vec<ApplicableLimit<'r>>,
     ) {
-        let path = root(overridden);
+        let path = root_path(overridden);
         let mut search = GroupSearch {
             zone,
             overridden,
@@ -166,26 +166,27 @@ impl LimitRules {
             matched: Vec::new(),
             found,
         };
-        self.step(&mut search, pairs);
+        self.descend(&mut search, pairs);
     }
 
     /// Tries each pair of `later` as the next step, with any value and with its own.
-    fn step<'a, 'r>(&'r self, search: &mut GroupSearch<'a, 'r>, mut later: &'a [u8]) {
+    fn descend<'a, 'r>(&'r self, search: &mut GroupSearch<'a, 'r>, mut later: &'a [u8]) {
         let len = search.path.len();
-        while let Some(pair) = RawPair::take(&mut later)
+        while let Some(pair) = RawPair::take_first(&mut later)
             && search.found.len() <= CLAIM_LIMITS_MAX
         {
             search.matched.push(pair);
-            let steps = [pair.any(), pair];
-            for step in steps.iter().skip((pair == pair.any()).into()) {
-                step.write(&mut search.path);
+            let steps = [pair.to_wildcard(), pair];
+            for step in steps.iter().skip((pair == pair.to_wildcard()).into()) {
+                step.encode(&mut search.path);
                 let hash = self.hasher().hash(search.zone, &search.path);
                 let group = search.path.get(search.root..).unwrap_or_default();
-                if let Some(at) = self.at_node(hash, (search.zone, search.overridden, group)) {
+                if let Some(at) = self.limit_at_node(hash, (search.zone, search.overridden, group))
+                {
                     self.add_found(search, at);
                 }
-                if self.is_inner(hash) {
-                    self.step(search, later);
+                if self.is_inner_node(hash) {
+                    self.descend(search, later);
                 }
                 search.path.truncate(len);
             }
@@ -198,11 +199,11 @@ impl LimitRules {
         let (limit, own) = (self.table.at(at), search.found.len());
         search.found.push(ApplicableLimit {
             limit,
-            counter: Key::counter(&limit.name, search.matched.iter().copied()),
+            counter: Key::for_counter(&limit.name, search.matched.iter().copied()),
             is_replaced: false,
         });
         if self.overrides.contains_key(&at.raw()) {
-            self.search((search.zone, Some(&limit.name)), search.pairs, search.found);
+            self.search_trie((search.zone, Some(&limit.name)), search.pairs, search.found);
             if let Some([overridden, _, ..]) = search.found.get_mut(own..) {
                 overridden.is_replaced = true;
             }
@@ -210,23 +211,23 @@ impl LimitRules {
     }
 
     /// Adds a limit whose group is not in use, or sets the maximum of the one with its name.
-    pub(crate) fn put(&mut self, limit: Limit) {
-        if let Some(at) = self.table.named(limit.zone, &limit.name) {
+    pub(crate) fn upsert(&mut self, limit: Limit) {
+        if let Some(at) = self.table.find(limit.zone, &limit.name) {
             self.table.at_mut(at).max = limit.max;
         } else {
             let at = self.table.insert(limit);
-            self.enlist(at);
+            self.index_limit(at);
         }
     }
 
-    fn enlist(&mut self, at: Ref<Limit>) {
+    fn index_limit(&mut self, at: Ref<Limit>) {
         if let Some(limit) = self.slot_of_overridden(self.table.at(at)) {
             self.overrides.entry(limit).or_default().insert(at.raw());
         }
         let (table, hasher) = (&self.table, self.table.hasher());
-        let (before, own) = nodes(hasher, table.at(at));
+        let (before, own) = path_hashes(hasher, table.at(at));
         self.by_path
-            .insert(own, at, |at| nodes(hasher, table.at(at)).1);
+            .insert(own, at, |at| path_hashes(hasher, table.at(at)).1);
         for hash in before {
             let node = self.inner.entry(hash, |node| node.0 == hash, |node| node.0);
             node.or_insert((hash, 0)).get_mut().1 += 1;
@@ -238,11 +239,11 @@ impl LimitRules {
     pub(crate) fn remove(&mut self, at: Ref<Limit>) -> usize {
         let overrides = self.overrides.remove(&at.raw()).unwrap_or_default();
         let all = overrides.iter().filter_map(|slot| Ref::from_raw(*slot));
-        all.chain([at]).for_each(|at| self.take(at));
+        all.chain([at]).for_each(|at| self.remove_one(at));
         overrides.len()
     }
 
-    fn take(&mut self, at: Ref<Limit>) {
+    fn remove_one(&mut self, at: Ref<Limit>) {
         let limit = self.table.remove(at);
         if let Some(slot) = self.slot_of_overridden(&limit)
             && let Some(others) = self.overrides.get_mut(&slot)
@@ -252,7 +253,7 @@ impl LimitRules {
                 self.overrides.remove(&slot);
             }
         }
-        let (before, own) = nodes(self.hasher(), &limit);
+        let (before, own) = path_hashes(self.hasher(), &limit);
         self.by_path.remove(own, at);
         for hash in before {
             let node = self.inner.entry(hash, |node| node.0 == hash, |node| node.0);
@@ -269,16 +270,16 @@ impl LimitRules {
 
     /// Builds the indexes, after a snapshot was read.
     pub(crate) fn rebuild(&mut self) -> AuditResult {
-        must(self.table.rebuild_index(), "a limit is found by its name")?;
+        ensure(self.table.rebuild_index(), "a limit is found by its name")?;
         let all: Vec<Ref<Limit>> = self.table.iter().map(|(at, _)| at).collect();
         for at in all {
             let limit = self.table.at(at);
-            let is_unique = self.with_group_of(limit).is_none();
-            must(is_unique, "no two limits have the same group")?;
-            let mut overridden = limit.overrides().into_iter();
-            let has_limit = overridden.all(|name| self.table.named(limit.zone, name).is_some());
-            must(has_limit, "an override has a limit")?;
-            self.enlist(at);
+            let is_unique = self.find_same_group(limit).is_none();
+            ensure(is_unique, "no two limits have the same group")?;
+            let mut overridden = limit.overridden_name().into_iter();
+            let has_limit = overridden.all(|name| self.table.find(limit.zone, name).is_some());
+            ensure(has_limit, "an override has a limit")?;
+            self.index_limit(at);
         }
         Ok(())
     }
@@ -287,22 +288,24 @@ impl LimitRules {
     pub(crate) fn audit(&self) -> AuditResult {
         let all = || self.table.iter().map(|(_, limit)| limit);
         let zones = all().map(|limit| (limit.zone, 1));
-        must(self.counts.counts(zones), "zones count their limits")?;
+        ensure(self.counts.matches_sums(zones), "zones count their limits")?;
         let is_found = |limit: &Limit| {
-            self.with_group_of(limit)
+            self.find_same_group(limit)
                 .is_some_and(|it| it.name == limit.name)
         };
         let are_found = all().all(is_found) && self.by_path.len() == self.table.len();
-        must(are_found, "a limit is found by its group")?;
+        ensure(are_found, "a limit is found by its group")?;
         let listed: usize = self.overrides.values().map(BTreeSet::len).sum();
-        let are_listed = listed == all().filter_map(Limit::overrides).count();
-        must(are_listed, "a limit knows its overrides")?;
-        let steps: usize = all().map(|limit| limit.group.raw().skip(1).count()).sum();
+        let are_listed = listed == all().filter_map(Limit::overridden_name).count();
+        ensure(are_listed, "a limit knows its overrides")?;
+        let steps: usize = all()
+            .map(|limit| limit.group.raw_pairs().skip(1).count())
+            .sum();
         let counted: u32 = self.inner.iter().map(|(_, count)| count).sum();
         let are_counted = usize::try_from(counted) == Ok(steps);
-        must(are_counted, "the nodes that lead to a limit are counted")?;
-        must(
-            self.table.is_sound(|_| false),
+        ensure(are_counted, "the nodes that lead to a limit are counted")?;
+        ensure(
+            self.table.is_consistent(|_| false),
             "a limit is found by its name",
         )
     }

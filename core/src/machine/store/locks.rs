@@ -5,7 +5,7 @@ use crate::base::ids::ZoneId;
 use crate::collections::hash_index::NameHasher;
 use crate::collections::named_table::NamedTable;
 use crate::collections::table::{Ref, Table};
-use crate::machine::integrity::audit::{AuditResult, must};
+use crate::machine::integrity::audit::{AuditResult, ensure};
 use crate::machine::store::holder_counts::{HolderCounts, PackedMode};
 use crate::machine::store::records::Lock;
 use crate::protocol::command::Mode;
@@ -49,13 +49,13 @@ impl Locks {
     }
 
     /// How a lock is shared. `None` if it is not.
-    pub(crate) fn counts(&self, lock: &Lock) -> Option<&HolderCounts> {
+    pub(crate) fn holder_counts(&self, lock: &Lock) -> Option<&HolderCounts> {
         lock.counts.map(|at| self.counts.at(at))
     }
 
     /// The capacity of a lock that is shared by permits. `None` if it is not.
     pub(crate) fn capacity(&self, lock: &Lock) -> Option<u32> {
-        match self.counts(lock)? {
+        match self.holder_counts(lock)? {
             HolderCounts::Permits { capacity, .. } => Some(*capacity),
             HolderCounts::Modes(_) => None,
         }
@@ -63,7 +63,7 @@ impl Locks {
 
     /// The permits of a lock that are held or offered.
     pub(crate) fn permits_taken(&self, at: Ref<Lock>) -> u64 {
-        match self.counts(self.table.at(at)) {
+        match self.holder_counts(self.table.at(at)) {
             Some(HolderCounts::Permits { taken, .. }) => *taken,
             Some(HolderCounts::Modes(_)) | None => 0,
         }
@@ -71,7 +71,7 @@ impl Locks {
 
     /// The mode of a hold or a queue entry of this lock.
     pub(crate) fn mode_of(&self, lock: &Lock, packed_mode: PackedMode) -> Mode {
-        packed_mode.mode(self.capacity(lock))
+        packed_mode.to_mode(self.capacity(lock))
     }
 
     /// The key of a lock, with the mode of one of its holds or queue entries.
@@ -83,50 +83,52 @@ impl Locks {
 
     /// Counts a new holder, or a claim that is offered the lock. It must be called before that one
     /// is added to the holders or to the offered part of the queue.
-    pub(super) fn take(&mut self, at: Ref<Lock>, packed_mode: PackedMode, queues: &Queues) {
+    pub(super) fn count_holder(&mut self, at: Ref<Lock>, packed_mode: PackedMode, queues: &Queues) {
         let lock = self.table.at(at);
         let counts = match lock.counts {
             Some(counts) => counts,
             None if packed_mode == PackedMode::EXCLUSIVE => return,
-            None => self.share(at, HolderCounts::beside(queues.is_taken(lock))),
+            None => self.attach_holder_counts(at, HolderCounts::for_modes(queues.is_taken(lock))),
         };
         self.counts.at_mut(counts).add(packed_mode);
     }
 
     /// Removes a holder or an offer from the counts.
-    pub(super) fn give(&mut self, at: Ref<Lock>, packed_mode: PackedMode) {
+    pub(super) fn uncount_holder(&mut self, at: Ref<Lock>, packed_mode: PackedMode) {
         let counts = self.table.at(at).counts;
         if counts.is_some_and(|counts| self.counts.at_mut(counts).remove(packed_mode)) {
-            self.unshare(at);
+            self.remove_holder_counts(at);
         }
     }
 
     /// Changes the mode of a holder.
-    pub(super) fn reshare(&mut self, at: Ref<Lock>, old: PackedMode, new: PackedMode) {
+    pub(super) fn change_holder_mode(&mut self, at: Ref<Lock>, old: PackedMode, new: PackedMode) {
         let counts = self.table.at(at).counts;
-        let counts = counts.unwrap_or_else(|| self.share(at, HolderCounts::beside(true)));
+        let counts =
+            counts.unwrap_or_else(|| self.attach_holder_counts(at, HolderCounts::for_modes(true)));
         self.counts.at_mut(counts).add(new);
-        self.give(at, old);
+        self.uncount_holder(at, old);
     }
 
     /// Sets the capacity of a lock that is unused or shared by permits.
     pub(crate) fn set_capacity(&mut self, at: Ref<Lock>, capacity: u32) {
         let counts = self.table.at(at).counts;
-        let counts = counts.unwrap_or_else(|| self.share(at, HolderCounts::of_permits(capacity)));
+        let counts = counts
+            .unwrap_or_else(|| self.attach_holder_counts(at, HolderCounts::for_permits(capacity)));
         match self.counts.at_mut(counts) {
             HolderCounts::Permits { capacity: now, .. } => *now = capacity,
             HolderCounts::Modes(_) => panic!("the first claim decides how a lock is shared"),
         }
     }
 
-    fn share(&mut self, at: Ref<Lock>, counts: HolderCounts) -> Ref<HolderCounts> {
+    fn attach_holder_counts(&mut self, at: Ref<Lock>, counts: HolderCounts) -> Ref<HolderCounts> {
         let counts = self.counts.insert(counts);
         self.table.at_mut(at).counts = Some(counts);
         counts
     }
 
     /// Forgets how a lock was shared that is not shared any more.
-    pub(crate) fn unshare(&mut self, at: Ref<Lock>) {
+    pub(crate) fn remove_holder_counts(&mut self, at: Ref<Lock>) {
         if let Some(counts) = self.table.at(at).counts {
             self.counts.remove(counts);
             self.table.at_mut(at).counts = None;
@@ -135,13 +137,13 @@ impl Locks {
 
     /// Removes what is not needed any more: an empty queue, the capacity of an unused lock, and
     /// the lock itself.
-    pub(crate) fn tidy_up(&mut self, at: Ref<Lock>, queues: &mut Queues) {
+    pub(crate) fn remove_if_unused(&mut self, at: Ref<Lock>, queues: &mut Queues) {
         let queue = self.table.at(at).queue;
         if queue.is_some_and(|queue| queues.remove_if_idle(queue)) {
             self.table.at_mut(at).queue = None;
         }
         if !queues.is_used(self.table.at(at)) {
-            self.unshare(at);
+            self.remove_holder_counts(at);
             if self.table.at(at).queue.is_none() {
                 self.table.remove(at);
             }
@@ -149,7 +151,10 @@ impl Locks {
     }
 
     /// Sorts the holds or queue entries of claims by claim, and then by the key of their lock.
-    pub(super) fn in_order<C: Ord, T>(&self, mut all: Vec<(C, Ref<Lock>, Ref<T>)>) -> Vec<Ref<T>> {
+    pub(super) fn sort_by_claim_and_key<C: Ord, T>(
+        &self,
+        mut all: Vec<(C, Ref<Lock>, Ref<T>)>,
+    ) -> Vec<Ref<T>> {
         let key = |at: Ref<Lock>| &self.table.at(at).key;
         all.sort_unstable_by(|a, b| a.0.cmp(&b.0).then_with(|| key(a.1).cmp(key(b.1))));
         all.into_iter().map(|(_, _, at)| at).collect()
@@ -157,6 +162,6 @@ impl Locks {
 
     /// Builds the index after a snapshot was read.
     pub(crate) fn rebuild(&mut self) -> AuditResult {
-        must(self.table.rebuild_index(), "a lock is found by its key")
+        ensure(self.table.rebuild_index(), "a lock is found by its key")
     }
 }

@@ -3,7 +3,7 @@
 use super::per_zone::ZoneCounts;
 use crate::collections::hash_index::NameHasher;
 use crate::collections::named_table::NamedTable;
-use crate::machine::integrity::audit::{AuditResult, must};
+use crate::machine::integrity::audit::{AuditResult, ensure};
 use crate::machine::store::records::LockMetadata;
 
 /// The locks that have data or a gate, whether they are held or not.
@@ -23,14 +23,14 @@ impl Metadata {
 
     /// Whether the zone stays within `bytes_max` if `new` replaces the data on its lock. Data that
     /// does not grow always fits.
-    pub(crate) fn has_room_for(&self, new: &LockMetadata, bytes_max: usize) -> bool {
+    pub(crate) fn is_within_quota(&self, new: &LockMetadata, bytes_max: usize) -> bool {
         let old = self.get(new.zone, &new.key).map_or(0, LockMetadata::size);
-        new.size() <= old || self.bytes.of(new.zone) - old + new.size() <= bytes_max
+        new.size() <= old || self.bytes.get(new.zone) - old + new.size() <= bytes_max
     }
 
     /// Replaces the data on a lock. Empty data has no record.
     pub(crate) fn put(&mut self, new: LockMetadata) {
-        let old = self.table.named(new.zone, &new.key);
+        let old = self.table.find(new.zone, &new.key);
         self.bytes.add(new.zone, new.size());
         self.bytes
             .subtract(new.zone, old.map_or(0, |at| self.table.at(at).size()));
@@ -47,7 +47,7 @@ impl Metadata {
         for (_, data) in self.table.iter() {
             self.bytes.add(data.zone, data.size());
         }
-        must(
+        ensure(
             self.table.rebuild_index(),
             "the data on a lock is found by its key",
         )
@@ -56,9 +56,12 @@ impl Metadata {
     /// Checks index and counts.
     pub(crate) fn audit(&self) -> AuditResult {
         let sizes = self.table.iter().map(|(_, data)| (data.zone, data.size()));
-        must(self.bytes.counts(sizes), "zones count what is written")?;
-        must(
-            self.table.is_sound(|_| false),
+        ensure(
+            self.bytes.matches_sums(sizes),
+            "zones count what is written",
+        )?;
+        ensure(
+            self.table.is_consistent(|_| false),
             "the data on a lock is found by its key",
         )
     }

@@ -8,7 +8,7 @@ use alloc::collections::BTreeMap;
 pub(super) struct ZoneCounts(BTreeMap<ZoneId, usize>);
 
 impl ZoneCounts {
-    pub(super) fn of(&self, zone: ZoneId) -> usize {
+    pub(super) fn get(&self, zone: ZoneId) -> usize {
         self.0.get(&zone).copied().unwrap_or(0)
     }
 
@@ -21,10 +21,10 @@ impl ZoneCounts {
     }
 
     /// Whether each zone has the sum of its numbers in `all`.
-    pub(super) fn counts(&self, all: impl Iterator<Item = (ZoneId, usize)>) -> bool {
+    pub(super) fn matches_sums(&self, all: impl Iterator<Item = (ZoneId, usize)>) -> bool {
         let mut sums = Self::default();
         all.for_each(|(zone, count)| sums.add(zone, count));
         let mut zones = self.0.keys().chain(sums.0.keys());
-        zones.all(|zone| self.of(*zone) == sums.of(*zone))
+        zones.all(|zone| self.get(*zone) == sums.get(*zone))
     }
 }

@@ -32,7 +32,7 @@ enum QueueClass {
 
 impl QueueKey {
     /// The turn of a conversion.
-    pub(in crate::machine) const fn of_conversion(came: ClusterTime, ticket: TicketId) -> Self {
+    pub(in crate::machine) const fn for_conversion(came: ClusterTime, ticket: TicketId) -> Self {
         Self {
             rank: QueueClass::Converts,
             came,
@@ -43,7 +43,7 @@ impl QueueKey {
     /// The turn of a claim. Each level of priority counts like an arrival one step earlier. Here
     /// each level below the highest adds a step instead, which gives the same order and never goes
     /// below time zero.
-    pub(in crate::machine) fn of_claim(came: ClusterTime, priority: u8, ticket: TicketId) -> Self {
+    pub(in crate::machine) fn for_claim(came: ClusterTime, priority: u8, ticket: TicketId) -> Self {
         let below = u32::from(PRIORITY_MAX.saturating_sub(priority));
         Self {
             rank: QueueClass::Waits,
@@ -52,14 +52,14 @@ impl QueueKey {
         }
     }
 
-    /// The turn of a claim with the result of [`Self::numbers`].
-    pub(in crate::machine) const fn of_numbers(came: ClusterTime, ticket: TicketId) -> Self {
+    /// The turn of a claim with the result of [`Self::to_numbers`].
+    pub(in crate::machine) const fn from_numbers(came: ClusterTime, ticket: TicketId) -> Self {
         let rank = QueueClass::Waits;
         Self { rank, came, ticket }
     }
 
     /// What orders the claims that hold nothing and have a client, for snapshots.
-    pub(in crate::machine) const fn numbers(self) -> (ClusterTime, TicketId) {
+    pub(in crate::machine) const fn to_numbers(self) -> (ClusterTime, TicketId) {
         (self.came, self.ticket)
     }
 }
@@ -74,7 +74,7 @@ impl Ticket {
                 ticket: self.id,
             };
         }
-        let queue_key = self.own_queue_key();
+        let queue_key = self.queue_key_if_present();
         if self.is_passed_over() {
             let rank = QueueClass::PassedOver;
             return QueueKey { rank, ..queue_key };
@@ -83,10 +83,10 @@ impl Ticket {
     }
 
     /// Its turn while it has a client.
-    pub(in crate::machine) fn own_queue_key(&self) -> QueueKey {
+    pub(in crate::machine) fn queue_key_if_present(&self) -> QueueKey {
         match self.options() {
-            Some(options) => QueueKey::of_claim(self.since, options.priority, self.id),
-            None => QueueKey::of_conversion(self.since, self.id),
+            Some(options) => QueueKey::for_claim(self.since, options.priority, self.id),
+            None => QueueKey::for_conversion(self.since, self.id),
         }
     }
 }

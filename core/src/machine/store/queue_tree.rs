@@ -30,7 +30,7 @@ pub(in crate::machine) enum Side {
 }
 
 impl Side {
-    const fn other(self) -> Self {
+    const fn opposite(self) -> Self {
         match self {
             Self::Before => Self::After,
             Self::After => Self::Before,
@@ -40,7 +40,7 @@ impl Side {
 
 impl TreeLinks {
     /// The links of an entry that is in no queue.
-    pub(in crate::machine) const fn alone() -> Self {
+    pub(in crate::machine) const fn unlinked() -> Self {
         Self {
             above: None,
             before: None,
@@ -49,14 +49,14 @@ impl TreeLinks {
         }
     }
 
-    const fn below(&self, side: Side) -> Option<EntryRef> {
+    const fn child(&self, side: Side) -> Option<EntryRef> {
         match side {
             Side::Before => self.before,
             Side::After => self.after,
         }
     }
 
-    const fn below_mut(&mut self, side: Side) -> &mut Option<EntryRef> {
+    const fn child_mut(&mut self, side: Side) -> &mut Option<EntryRef> {
         match side {
             Side::Before => &mut self.before,
             Side::After => &mut self.after,
@@ -65,12 +65,12 @@ impl TreeLinks {
 }
 
 /// The tree priority of an entry. The higher one is above.
-fn weight(at: EntryRef) -> u64 {
+fn heap_priority(at: EntryRef) -> u64 {
     hash64(&at.raw().to_le_bytes())
 }
 
 /// The number of entries in the tree below `root`.
-pub(in crate::machine) fn count(entries: &EntryTable, root: Option<EntryRef>) -> u32 {
+pub(in crate::machine) fn subtree_len(entries: &EntryTable, root: Option<EntryRef>) -> u32 {
     root.map_or(0, |root| entries.at(root).node.count)
 }
 
@@ -83,7 +83,7 @@ pub(in crate::machine) fn nth(
     let (mut at, mut left) = (root?, number);
     loop {
         let node = entries.at(at).node;
-        let before = count(entries, node.before);
+        let before = subtree_len(entries, node.before);
         at = if left < before {
             node.before?
         } else if left == before {
@@ -98,12 +98,12 @@ pub(in crate::machine) fn nth(
 /// The number of entries before this one.
 pub(in crate::machine) fn rank(entries: &EntryTable, at: EntryRef) -> u32 {
     let mut node = entries.at(at).node;
-    let mut before = count(entries, node.before);
+    let mut before = subtree_len(entries, node.before);
     let mut here = at;
     while let Some(above) = node.above {
         node = entries.at(above).node;
         if node.after == Some(here) {
-            before += count(entries, node.before) + 1;
+            before += subtree_len(entries, node.before) + 1;
         }
         here = above;
     }
@@ -111,22 +111,22 @@ pub(in crate::machine) fn rank(entries: &EntryTable, at: EntryRef) -> u32 {
 }
 
 /// The next entry on one side.
-pub(in crate::machine) fn beside(
+pub(in crate::machine) fn neighbour(
     entries: &EntryTable,
     at: EntryRef,
     side: Side,
 ) -> Option<EntryRef> {
     let mut node = entries.at(at).node;
-    if let Some(below) = node.below(side) {
-        let other = side.other();
-        let down = |at: &EntryRef| entries.at(*at).node.below(other);
+    if let Some(below) = node.child(side) {
+        let other = side.opposite();
+        let down = |at: &EntryRef| entries.at(*at).node.child(other);
         return core::iter::successors(Some(below), down).last();
     }
     let mut here = at;
     loop {
         let above = node.above?;
         node = entries.at(above).node;
-        if node.below(side) != Some(here) {
+        if node.child(side) != Some(here) {
             return Some(above);
         }
         here = above;
@@ -135,7 +135,7 @@ pub(in crate::machine) fn beside(
 
 /// The last entry for which `is_before` is true. It must be true for all entries up to some point,
 /// and false after it.
-pub(in crate::machine) fn last(
+pub(in crate::machine) fn last_where(
     entries: &EntryTable,
     root: Option<EntryRef>,
     is_before: impl Fn(&QueueEntry) -> bool,
@@ -172,18 +172,18 @@ pub(in crate::machine) fn insert(
         } else {
             Side::Before
         };
-        match entry.node.below(side) {
+        match entry.node.child(side) {
             Some(below) => at = below,
             None => break side,
         }
     };
-    hang(entries, at, side, Some(new));
+    set_child(entries, at, side, Some(new));
     while let Some(above) = entries.at(new).node.above
-        && weight(above) < weight(new)
+        && heap_priority(above) < heap_priority(new)
     {
-        lift(entries, new);
+        rotate_up(entries, new);
     }
-    top(entries, root, new)
+    root_after_rotation(entries, root, new)
 }
 
 /// Removes an entry from the tree. Returns the root of the rest.
@@ -196,16 +196,16 @@ pub(in crate::machine) fn remove(
     loop {
         let node = entries.at(at).node;
         let below = [node.before, node.after].into_iter().flatten();
-        let Some(heavier) = below.max_by_key(|below| weight(*below)) else {
+        let Some(heavier) = below.max_by_key(|below| heap_priority(*below)) else {
             break;
         };
-        lift(entries, heavier);
-        root = top(entries, root, heavier);
+        rotate_up(entries, heavier);
+        root = root_after_rotation(entries, root, heavier);
     }
-    let node = core::mem::replace(&mut entries.at_mut(at).node, TreeLinks::alone());
+    let node = core::mem::replace(&mut entries.at_mut(at).node, TreeLinks::unlinked());
     let above = node.above?;
     let side = side_of(entries, above, at);
-    *entries.at_mut(above).node.below_mut(side) = None;
+    *entries.at_mut(above).node.child_mut(side) = None;
     let mut next = Some(above);
     while let Some(at) = next {
         let node = &mut entries.at_mut(at).node;
@@ -216,7 +216,7 @@ pub(in crate::machine) fn remove(
 }
 
 /// The root after a rotation lifted `lifted`, which is the root itself if nothing is above it.
-fn top(entries: &EntryTable, root: EntryRef, lifted: EntryRef) -> EntryRef {
+fn root_after_rotation(entries: &EntryTable, root: EntryRef, lifted: EntryRef) -> EntryRef {
     match entries.at(lifted).node.above {
         Some(_) => root,
         None => lifted,
@@ -232,54 +232,54 @@ fn side_of(entries: &EntryTable, above: EntryRef, at: EntryRef) -> Side {
 }
 
 /// Links an entry, or nothing, below another one.
-fn hang(entries: &mut EntryTable, above: EntryRef, side: Side, below: Option<EntryRef>) {
-    *entries.at_mut(above).node.below_mut(side) = below;
+fn set_child(entries: &mut EntryTable, above: EntryRef, side: Side, below: Option<EntryRef>) {
+    *entries.at_mut(above).node.child_mut(side) = below;
     if let Some(below) = below {
         entries.at_mut(below).node.above = Some(above);
     }
 }
 
 /// Rotates an entry with its parent. The order of the queue does not change.
-fn lift(entries: &mut EntryTable, at: EntryRef) {
+fn rotate_up(entries: &mut EntryTable, at: EntryRef) {
     let Some(above) = entries.at(at).node.above else {
         return;
     };
     let (side, node) = (side_of(entries, above, at), entries.at(above).node);
-    let between = entries.at(at).node.below(side.other());
+    let between = entries.at(at).node.child(side.opposite());
     match node.above {
         Some(top) => {
             let side = side_of(entries, top, above);
-            hang(entries, top, side, Some(at));
+            set_child(entries, top, side, Some(at));
         }
         None => entries.at_mut(at).node.above = None,
     }
-    hang(entries, above, side, between);
-    hang(entries, at, side.other(), Some(above));
+    set_child(entries, above, side, between);
+    set_child(entries, at, side.opposite(), Some(above));
     for at in [above, at] {
         let node = entries.at(at).node;
-        let below = count(entries, node.before) + count(entries, node.after);
+        let below = subtree_len(entries, node.before) + subtree_len(entries, node.after);
         entries.at_mut(at).node.count = below + 1;
     }
 }
 
 /// Whether the sizes, links and priorities below `root` are correct.
-pub(in crate::machine) fn is_sound(entries: &EntryTable, root: Option<EntryRef>) -> bool {
+pub(in crate::machine) fn is_consistent(entries: &EntryTable, root: Option<EntryRef>) -> bool {
     let mut next = nth(entries, root, 0);
     let mut passed = 0;
     while let Some(at) = next {
         let node = entries.at(at).node;
         let below = [node.before, node.after].into_iter().flatten();
         let is_heavier = |below: EntryRef| {
-            entries.at(below).node.above == Some(at) && weight(below) <= weight(at)
+            entries.at(below).node.above == Some(at) && heap_priority(below) <= heap_priority(at)
         };
-        let counted = count(entries, node.before) + count(entries, node.after) + 1;
+        let counted = subtree_len(entries, node.before) + subtree_len(entries, node.after) + 1;
         if node.count != counted || !below.into_iter().all(is_heavier) {
             return false;
         }
         passed += 1;
-        next = beside(entries, at, Side::After);
+        next = neighbour(entries, at, Side::After);
     }
-    passed == count(entries, root)
+    passed == subtree_len(entries, root)
 }
 
 #[cfg(test)]

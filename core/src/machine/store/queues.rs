@@ -4,8 +4,8 @@ use super::per_zone::ZoneCounts;
 use super::{Grants, Locks, Tickets};
 use crate::base::ids::ZoneId;
 use crate::collections::table::{Ref, Table};
-use crate::machine::integrity::audit::{AuditResult, Violation, must};
-use crate::machine::limit::hash_of_counted;
+use crate::machine::integrity::audit::{AuditResult, Violation, ensure};
+use crate::machine::limit::counter_limit_hash;
 use crate::machine::lock::grant::WantedLock;
 use crate::machine::store::holder_counts::ConversionCounts;
 use crate::machine::store::queue_key::QueueKey;
@@ -33,8 +33,8 @@ tables!(Queues in queues: Table<WaitQueue> { WaitQueue in table, QueueEntry in e
 
 impl Queues {
     /// The number of locks that the claims of a zone wait for.
-    pub(crate) fn waiting_in(&self, zone: ZoneId) -> usize {
-        self.waiting.of(zone)
+    pub(crate) fn waiting_count_in(&self, zone: ZoneId) -> usize {
+        self.waiting.get(zone)
     }
 
     pub(crate) fn entry(&self, at: Ref<QueueEntry>) -> &QueueEntry {
@@ -47,7 +47,7 @@ impl Queues {
     }
 
     /// The queue of a lock. `None` if no claim waits.
-    pub(crate) fn of(&self, lock: &Lock) -> Option<&WaitQueue> {
+    pub(crate) fn for_lock(&self, lock: &Lock) -> Option<&WaitQueue> {
         lock.queue.map(|at| self.table.at(at))
     }
 
@@ -57,23 +57,23 @@ impl Queues {
     }
 
     /// The next entry to serve: the first that is not being offered the lock.
-    pub(crate) fn front(&self, queue: &WaitQueue) -> Option<Ref<QueueEntry>> {
+    pub(crate) fn next_to_serve(&self, queue: &WaitQueue) -> Option<Ref<QueueEntry>> {
         queue_tree::nth(&self.entries, queue.entries, queue.offered)
     }
 
     /// The last entry in the queue of a lock.
     pub(crate) fn last(&self, lock: &Lock) -> Option<Ref<QueueEntry>> {
-        queue_tree::last(&self.entries, self.of(lock)?.entries, |_| true)
+        queue_tree::last_where(&self.entries, self.for_lock(lock)?.entries, |_| true)
     }
 
     /// The entry just before this one in its queue.
-    pub(crate) fn before(&self, at: Ref<QueueEntry>) -> Option<Ref<QueueEntry>> {
-        queue_tree::beside(&self.entries, at, Side::Before)
+    pub(crate) fn previous_entry(&self, at: Ref<QueueEntry>) -> Option<Ref<QueueEntry>> {
+        queue_tree::neighbour(&self.entries, at, Side::Before)
     }
 
     /// The entry just behind this one in its queue.
-    pub(crate) fn behind(&self, at: Ref<QueueEntry>) -> Option<Ref<QueueEntry>> {
-        queue_tree::beside(&self.entries, at, Side::After)
+    pub(crate) fn next_entry(&self, at: Ref<QueueEntry>) -> Option<Ref<QueueEntry>> {
+        queue_tree::neighbour(&self.entries, at, Side::After)
     }
 
     /// The number of entries before this one in its queue.
@@ -87,7 +87,7 @@ impl Queues {
         limit: (ZoneId, u64),
         after: QueueKey,
     ) -> Option<(QueueKey, Ref<QueueEntry>)> {
-        self.at_limits.next(limit, after)
+        self.at_limits.first_after(limit, after)
     }
 
     /// The queue entries of a claim, in the order of keys.
@@ -102,12 +102,15 @@ impl Queues {
 
     /// Whether the lock is held, or offered to a claim. An offered lock is reserved.
     pub(crate) fn is_taken(&self, lock: &Lock) -> bool {
-        lock.holders.is_some() || self.of(lock).is_some_and(|queue| queue.offered > 0)
+        lock.holders.is_some() || self.for_lock(lock).is_some_and(|queue| queue.offered > 0)
     }
 
     /// Whether the lock is held or waited for. Then it is fixed how it is shared.
     pub(crate) fn is_used(&self, lock: &Lock) -> bool {
-        lock.holders.is_some() || self.of(lock).is_some_and(|queue| queue.entries.is_some())
+        lock.holders.is_some()
+            || self
+                .for_lock(lock)
+                .is_some_and(|queue| queue.entries.is_some())
     }
 
     /// Adds a claim to the queue of a lock. `next` is its entry for the next lock.
@@ -120,45 +123,46 @@ impl Queues {
     ) -> Ref<QueueEntry> {
         let queue = locks.at(wanted.lock).queue.unwrap_or_else(|| {
             let queue = self.table.insert(WaitQueue::empty(wanted.lock));
-            self.attach(queue, locks);
+            self.attach_to_lock(queue, locks);
             queue
         });
         let at = self.entries.insert(QueueEntry {
             ticket,
             queue,
-            node: TreeLinks::alone(),
+            node: TreeLinks::unlinked(),
             next,
             packed_mode: wanted.packed_mode,
             old: wanted.old,
         });
         self.waiting.add(tickets.at(ticket).zone, 1);
-        self.step_in(at, tickets, locks);
+        self.link_entry(at, tickets, locks);
         at
     }
 
     /// Makes a queue that of its lock.
-    pub(crate) fn attach(&self, at: Ref<WaitQueue>, locks: &mut Locks) {
+    pub(crate) fn attach_to_lock(&self, at: Ref<WaitQueue>, locks: &mut Locks) {
         locks.at_mut(self.table.at(at).lock).queue = Some(at);
     }
 
     /// Sets the entry for the claim's next lock.
-    pub(crate) fn link(&mut self, at: Ref<QueueEntry>, next: Option<Ref<QueueEntry>>) {
+    pub(crate) fn set_next_of_claim(&mut self, at: Ref<QueueEntry>, next: Option<Ref<QueueEntry>>) {
         self.entries.at_mut(at).next = next;
     }
 
     /// Puts an entry into its queue, at the position of its claim. A lock that is being offered is
     /// reserved.
-    pub(crate) fn step_in(&mut self, at: Ref<QueueEntry>, tickets: &Tickets, locks: &mut Locks) {
+    pub(crate) fn link_entry(&mut self, at: Ref<QueueEntry>, tickets: &Tickets, locks: &mut Locks) {
         let entry = self.entries.at(at);
         let (queue, packed_mode, old) = (entry.queue, entry.packed_mode, entry.old);
         let ticket = tickets.at(entry.ticket);
         if ticket.offered {
-            locks.take(self.table.at(queue).lock, packed_mode, self);
-        } else if ticket.asked().is_some() {
+            locks.count_holder(self.table.at(queue).lock, packed_mode, self);
+        } else if ticket.requested_locks().is_some() {
             let key = &locks.at(self.table.at(queue).lock).key;
             if is_counter(key) {
-                let limit = (ticket.zone, hash_of_counted(key));
-                self.at_limits.insert(limit, ticket.own_queue_key(), at);
+                let limit = (ticket.zone, counter_limit_hash(key));
+                self.at_limits
+                    .insert(limit, ticket.queue_key_if_present(), at);
             }
         }
         let (queue, queue_key) = (self.table.at_mut(queue), ticket.queue_key());
@@ -173,7 +177,7 @@ impl Queues {
     }
 
     /// Takes an entry out of its queue. Returns the lock.
-    pub(crate) fn step_out(
+    pub(crate) fn unlink_entry(
         &mut self,
         at: Ref<QueueEntry>,
         offered: bool,
@@ -189,14 +193,14 @@ impl Queues {
         self.at_limits.remove(at);
         if offered {
             queue.offered -= 1;
-            locks.give(queue.lock, packed_mode);
+            locks.uncount_holder(queue.lock, packed_mode);
         } else if let Some(old) = old {
             queue.conversions.remove(old, packed_mode);
         }
         queue.lock
     }
 
-    /// Removes an entry after [`Self::step_out`]. Returns the claim's entry for its next lock.
+    /// Removes an entry after [`Self::unlink_entry`]. Returns the claim's entry for its next lock.
     pub(crate) fn remove(&mut self, at: Ref<QueueEntry>, zone: ZoneId) -> Option<Ref<QueueEntry>> {
         self.waiting.subtract(zone, 1);
         self.entries.remove(at).next
@@ -213,7 +217,7 @@ impl Queues {
     }
 
     /// Notes whether a queue is in the work list. Returns whether it was before.
-    pub(crate) fn set_in_work(&mut self, at: Ref<WaitQueue>, in_work: bool) -> bool {
+    pub(crate) fn set_deferred(&mut self, at: Ref<WaitQueue>, in_work: bool) -> bool {
         replace(&mut self.table.at_mut(at).in_work, in_work)
     }
 
@@ -227,18 +231,18 @@ impl Queues {
         let all = self.entries.iter();
         let all =
             all.map(|(at, entry)| (tickets.at(entry.ticket).id, self.at(entry.queue).lock, at));
-        let all = locks.in_order(all.collect());
+        let all = locks.sort_by_claim_and_key(all.collect());
         for at in all.iter().rev() {
             let entry = self.entries.at_mut(*at);
-            entry.next = tickets.change(entry.ticket, |ticket| ticket.entries.replace(*at));
-            if let Some(grant) = tickets.at(entry.ticket).converts() {
+            entry.next = tickets.update(entry.ticket, |ticket| ticket.entries.replace(*at));
+            if let Some(grant) = tickets.at(entry.ticket).converted_grant() {
                 let old = grants.packed_mode_of(grant, self.table.at(entry.queue).lock);
                 entry.old = Some(old.ok_or(Violation("a converted lock is held"))?);
             }
         }
         for at in all {
             self.waiting.add(tickets.at(self.entry(at).ticket).zone, 1);
-            self.step_in(at, tickets, locks);
+            self.link_entry(at, tickets, locks);
         }
         Ok(())
     }
@@ -246,14 +250,26 @@ impl Queues {
     /// Checks the trees and the counts.
     pub(crate) fn audit(&self, tickets: &Tickets) -> AuditResult {
         for (_, queue) in self.table.iter() {
-            let is_sound = queue_tree::is_sound(&self.entries, queue.entries);
-            must(is_sound, "a wait queue counts its entries")?;
+            let is_sound = queue_tree::is_consistent(&self.entries, queue.entries);
+            ensure(is_sound, "a wait queue counts its entries")?;
         }
-        let turn_of = |at| Some(tickets.at(self.entries.peek(at)?.ticket).own_queue_key());
-        must(self.at_limits.is_sound(turn_of), "a limit finds its claims")?;
+        let turn_of = |at| {
+            Some(
+                tickets
+                    .at(self.entries.try_at(at)?.ticket)
+                    .queue_key_if_present(),
+            )
+        };
+        ensure(
+            self.at_limits.is_consistent(turn_of),
+            "a limit finds its claims",
+        )?;
         let entries = self.entries.iter();
         let zones = entries.map(|(_, entry)| (tickets.at(entry.ticket).zone, 1));
-        must(self.waiting.counts(zones), "zones count waiting claims")
+        ensure(
+            self.waiting.matches_sums(zones),
+            "zones count waiting claims",
+        )
     }
 }
 

@@ -362,7 +362,7 @@ pub(in crate::machine) struct FailoverGrace {
 impl FailoverGrace {
     /// Returns when a ttl with this deadline ends. A later deadline never ends earlier, so timers
     /// keep their order.
-    pub(in crate::machine) fn effective(&self, deadline: ClusterTime) -> ClusterTime {
+    pub(in crate::machine) fn effective_deadline(&self, deadline: ClusterTime) -> ClusterTime {
         if deadline > self.from {
             deadline.max(self.until)
         } else {
@@ -371,7 +371,7 @@ impl FailoverGrace {
     }
 
     /// Called when a leader started: agreed time went from `before` to `now`.
-    pub(in crate::machine) fn leader_started(&mut self, before: ClusterTime, now: ClusterTime) {
+    pub(in crate::machine) fn on_leader_started(&mut self, before: ClusterTime, now: ClusterTime) {
         if self
             .given
             .is_some_and(|given| now.since(given) < GRACE_INTERVAL)
@@ -470,7 +470,7 @@ impl Grant {
 
 impl Ticket {
     /// The grant that the ticket converts.
-    pub(in crate::machine) const fn converts(&self) -> Option<Ref<Grant>> {
+    pub(in crate::machine) const fn converted_grant(&self) -> Option<Ref<Grant>> {
         match self.action {
             TicketAction::Take(_) => None,
             TicketAction::Convert(grant) => Some(grant),
@@ -519,17 +519,17 @@ impl Ticket {
     }
 
     /// The locks that the claim named, if it is an indirect one.
-    pub(in crate::machine) fn asked(&self) -> Option<&LockSet> {
+    pub(in crate::machine) fn requested_locks(&self) -> Option<&LockSet> {
         self.options()?.asked.as_deref()
     }
 
     /// Whether the claim may come to wait for other locks than its present ones.
-    pub(in crate::machine) fn has_choice(&self) -> bool {
-        self.wants_any() || self.asked().is_some()
+    pub(in crate::machine) fn can_switch_locks(&self) -> bool {
+        self.wants_any() || self.requested_locks().is_some()
     }
 
     /// The next ticket in the ring of its session.
-    pub(in crate::machine) const fn asked_after(&self) -> Option<Ref<Self>> {
+    pub(in crate::machine) const fn next_in_session(&self) -> Option<Ref<Self>> {
         match &self.requester {
             Requester::Session { beside, .. } => Some(beside.next),
             Requester::Anonymous | Requester::Key(_) => None,

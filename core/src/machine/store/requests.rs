@@ -6,7 +6,7 @@ use crate::base::time::ClusterTime;
 use crate::collections::hash_index::NameHasher;
 use crate::collections::named_table::NamedTable;
 use crate::collections::table::Ref;
-use crate::machine::integrity::audit::{AuditResult, must};
+use crate::machine::integrity::audit::{AuditResult, ensure};
 use crate::machine::store::records::{KeyedRequest, RequestOutcome};
 use alloc::vec::Vec;
 
@@ -35,8 +35,8 @@ impl Requests {
     }
 
     /// The number of a zone's remembered requests whose grant or ticket has ended.
-    pub(crate) fn answers_in(&self, zone: ZoneId) -> usize {
-        self.answers.of(zone)
+    pub(crate) fn answer_count_in(&self, zone: ZoneId) -> usize {
+        self.answers.get(zone)
     }
 
     /// Remembers a request that is being decided.
@@ -55,7 +55,7 @@ impl Requests {
     }
 
     /// Sets when a request is forgotten, because no grant or ticket needs it any more.
-    pub(crate) fn keep_until(&mut self, at: Ref<KeyedRequest>, forget_at: ClusterTime) {
+    pub(crate) fn set_expiry(&mut self, at: Ref<KeyedRequest>, forget_at: ClusterTime) {
         let request = self.table.at_mut(at);
         request.forget_at = forget_at;
         self.answers.add(request.zone, 1);
@@ -67,28 +67,28 @@ impl Requests {
         self.answers.subtract(self.table.remove(at).zone, 1);
     }
 
-    fn finals(&self) -> impl Iterator<Item = (Ref<KeyedRequest>, &KeyedRequest)> {
+    fn final_requests(&self) -> impl Iterator<Item = (Ref<KeyedRequest>, &KeyedRequest)> {
         self.table.iter().filter(|(_, request)| is_final(request))
     }
 
     /// Builds index, timers and counts, after a snapshot was read.
     pub(crate) fn rebuild(&mut self) -> AuditResult {
-        let finals: Vec<Ref<KeyedRequest>> = self.finals().map(|(at, _)| at).collect();
+        let finals: Vec<Ref<KeyedRequest>> = self.final_requests().map(|(at, _)| at).collect();
         for at in finals {
-            self.keep_until(at, self.table.at(at).forget_at);
+            self.set_expiry(at, self.table.at(at).forget_at);
         }
-        must(self.table.rebuild_index(), "a request is found by its key")
+        ensure(self.table.rebuild_index(), "a request is found by its key")
     }
 
     /// Checks index, timers and counts.
     pub(crate) fn audit(&self) -> AuditResult {
-        let zones = self.finals().map(|(_, request)| (request.zone, 1));
-        must(
-            self.answers.counts(zones),
+        let zones = self.final_requests().map(|(_, request)| (request.zone, 1));
+        ensure(
+            self.answers.matches_sums(zones),
             "zones count their remembered answers",
         )?;
-        must(
-            self.table.is_sound(is_final),
+        ensure(
+            self.table.is_consistent(is_final),
             "a request is found, and forgotten in time",
         )
     }

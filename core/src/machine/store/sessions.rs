@@ -5,7 +5,7 @@ use crate::base::ids::{Fence, RequestSeq, ZoneId};
 use crate::collections::hash_index::{HashIndex, NameHasher};
 use crate::collections::named_table::NamedTable;
 use crate::collections::table::Ref;
-use crate::machine::integrity::audit::{AuditResult, Violation, must};
+use crate::machine::integrity::audit::{AuditResult, Violation, ensure};
 use crate::machine::store::records::{NumberedOutcome, Session, SessionEnding};
 use alloc::vec::Vec;
 
@@ -36,12 +36,16 @@ impl Sessions {
     }
 
     /// The number of sessions of a zone that have not ended.
-    pub(crate) fn open_in(&self, zone: ZoneId) -> usize {
-        self.open.of(zone)
+    pub(crate) fn open_count_in(&self, zone: ZoneId) -> usize {
+        self.open.get(zone)
     }
 
     /// The session of an owner in a zone that has this identifier.
-    pub(crate) fn namesake(&self, of: (ZoneId, u64), identifier: &[u8]) -> Option<Ref<Session>> {
+    pub(crate) fn find_by_identifier(
+        &self,
+        of: (ZoneId, u64),
+        identifier: &[u8],
+    ) -> Option<Ref<Session>> {
         let hash = self.table.hasher().hash(of.0, identifier);
         self.identifiers.find(hash, |at| {
             let session = self.table.at(at);
@@ -57,10 +61,10 @@ impl Sessions {
             let rehash = |at| identifier_hash(hasher, self.table.at(at)).unwrap_or(0);
             self.identifiers.insert(hash, at, rehash);
         }
-        self.enlist(at);
+        self.index_session(at);
     }
 
-    fn enlist(&mut self, at: Ref<Session>) {
+    fn index_session(&mut self, at: Ref<Session>) {
         self.table.set_timer(at);
         self.open.add(self.table.at(at).zone, 1);
     }
@@ -71,13 +75,12 @@ impl Sessions {
     }
 
     /// Changes a session that has not ended, and moves its timer to its deadline.
-    pub(crate) fn change(&mut self, at: Ref<Session>, change: impl FnOnce(&mut Session)) {
+    pub(crate) fn update(&mut self, at: Ref<Session>, change: impl FnOnce(&mut Session)) {
         change(self.table.at_mut(at));
         self.table.set_timer(at);
     }
 
-    /// Forgets the answers that the client has confirmed.
-    pub(crate) fn confirm(&mut self, at: Ref<Session>, done_through: RequestSeq) {
+    pub(crate) fn forget_confirmed_answers(&mut self, at: Ref<Session>, done_through: RequestSeq) {
         if done_through > self.table.at(at).done_through {
             let session = self.table.at_mut(at);
             session.done_through = done_through;
@@ -101,7 +104,7 @@ impl Sessions {
             self.identifiers.remove(hash, at);
         }
         self.table.stop_timer(at);
-        self.table.forget_name(at);
+        self.table.unindex(at);
         let session = self.table.at_mut(at);
         assert!(session.ending.is_none(), "a session ends once");
         (session.ending, session.answers) = (Some(ending), Vec::new());
@@ -121,32 +124,32 @@ impl Sessions {
 
     /// Builds indexes, timers and counts, after a snapshot was read.
     pub(crate) fn rebuild(&mut self) -> AuditResult {
-        must(
+        ensure(
             self.table.rebuild_index(),
             "a session is found by its number",
         )?;
-        let index = HashIndex::of_table(
+        let index = HashIndex::from_table(
             &self.table,
             |session| identifier_hash(self.table.hasher(), session),
             |a, b| (a.zone, a.owner, &a.identifier) == (b.zone, b.owner, &b.identifier),
         );
         self.identifiers = index.ok_or(Violation("a session is found by what it calls itself"))?;
         let open: Vec<Ref<Session>> = self.not_ended().map(|(at, _)| at).collect();
-        open.into_iter().for_each(|at| self.enlist(at));
+        open.into_iter().for_each(|at| self.index_session(at));
         Ok(())
     }
 
     /// Checks indexes, timers and counts.
     pub(crate) fn audit(&self) -> AuditResult {
         for (at, session) in self.not_ended() {
-            let found = self.namesake((session.zone, session.owner), &session.identifier);
+            let found = self.find_by_identifier((session.zone, session.owner), &session.identifier);
             let is_found = found == Some(at).filter(|_| !session.identifier.is_empty());
-            must(is_found, "a session is found by what it calls itself")?;
+            ensure(is_found, "a session is found by what it calls itself")?;
         }
         let zones = self.not_ended().map(|(_, session)| (session.zone, 1));
-        must(self.open.counts(zones), "zones count their sessions")?;
-        let is_sound = self.table.is_sound(|session| session.ending.is_none());
-        must(
+        ensure(self.open.matches_sums(zones), "zones count their sessions")?;
+        let is_sound = self.table.is_consistent(|session| session.ending.is_none());
+        ensure(
             is_sound,
             "a session is found, and has a deadline until it is over",
         )

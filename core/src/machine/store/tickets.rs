@@ -8,7 +8,7 @@ use crate::collections::named_table::NamedTable;
 use crate::collections::ring::{self, RingLinks};
 use crate::collections::table::Ref;
 use crate::machine::delivery::waiter_presence::WaiterPresence;
-use crate::machine::integrity::audit::{AuditResult, Violation, must};
+use crate::machine::integrity::audit::{AuditResult, Violation, ensure};
 use crate::machine::store::records::{Grant, Requester, Session, Ticket};
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -29,7 +29,7 @@ fn conversion_hash(grant: Ref<Grant>) -> u64 {
 }
 
 /// The ring of the tickets of one session.
-fn of_session(ticket: &mut Ticket) -> &mut RingLinks<Ticket> {
+fn session_ring(ticket: &mut Ticket) -> &mut RingLinks<Ticket> {
     let Requester::Session { beside, .. } = &mut ticket.requester else {
         panic!("only a session's tickets are in its ring")
     };
@@ -39,40 +39,45 @@ fn of_session(ticket: &mut Ticket) -> &mut RingLinks<Ticket> {
 impl Tickets {
     /// The ticket that converts a grant, even if its wait is over.
     pub(crate) fn conversion_of(&self, grant: Ref<Grant>) -> Option<Ref<Ticket>> {
-        let is_it = |at| self.table.at(at).converts() == Some(grant);
+        let is_it = |at| self.table.at(at).converted_grant() == Some(grant);
         self.conversions.find(conversion_hash(grant), is_it)
     }
 
     /// The tickets of a session, oldest first.
-    pub(crate) fn of(&self, session: &Session) -> impl Iterator<Item = &Ticket> {
-        let ring = ring::members(session.tickets, |at| self.table.at(at).asked_after());
+    pub(crate) fn in_session(&self, session: &Session) -> impl Iterator<Item = &Ticket> {
+        let ring = ring::members(session.tickets, |at| self.table.at(at).next_in_session());
         ring.map(|at| self.table.at(at))
     }
 
     /// Adds a claim without queue entries.
     pub(crate) fn insert(&mut self, ticket: Ticket, sessions: &mut Sessions) -> Ref<Ticket> {
-        let converts = ticket.converts();
+        let converts = ticket.converted_grant();
         let at = self.table.insert(ticket);
         if let Some(grant) = converts {
-            let rehash = |at| self.table.at(at).converts().map_or(0, conversion_hash);
+            let rehash = |at| {
+                self.table
+                    .at(at)
+                    .converted_grant()
+                    .map_or(0, conversion_hash)
+            };
             self.conversions.insert(conversion_hash(grant), at, rehash);
         }
-        self.enlist(at, sessions);
+        self.index_ticket(at, sessions);
         at
     }
 
     /// Starts the timer of a ticket, and adds it to the end of its session's ring.
-    fn enlist(&mut self, at: Ref<Ticket>, sessions: &mut Sessions) {
+    fn index_ticket(&mut self, at: Ref<Ticket>, sessions: &mut Sessions) {
         self.table.set_timer(at);
         if let Some(session) = self.table.at(at).session() {
             let ring = &mut sessions.at_mut(session).tickets;
-            *ring = Some(ring::push_back(&mut self.table, *ring, at, of_session));
+            *ring = Some(ring::push_back(&mut self.table, *ring, at, session_ring));
         }
     }
 
     /// Changes a ticket, and moves its timer to its deadline. A change of its position needs
     /// `Machine::rejoin_queue`.
-    pub(crate) fn change<T>(
+    pub(crate) fn update<T>(
         &mut self,
         at: Ref<Ticket>,
         change: impl FnOnce(&mut Ticket) -> T,
@@ -83,49 +88,51 @@ impl Tickets {
     }
 
     /// The servers that have clients of a claim.
-    pub(crate) fn callers_mut(&mut self, at: Ref<Ticket>) -> &mut Option<Box<WaiterPresence>> {
+    pub(crate) fn presence_mut(&mut self, at: Ref<Ticket>) -> &mut Option<Box<WaiterPresence>> {
         &mut self.table.at_mut(at).callers
     }
 
     /// Removes a ticket. Its queue entries stay.
     pub(crate) fn remove(&mut self, at: Ref<Ticket>, sessions: &mut Sessions) -> Ticket {
         let ticket = self.table.at(at);
-        if let Some(grant) = ticket.converts() {
+        if let Some(grant) = ticket.converted_grant() {
             self.conversions.remove(conversion_hash(grant), at);
         }
         if let Some(session) = ticket.session() {
             let ring = &mut sessions.at_mut(session).tickets;
-            *ring = ring::unlink(&mut self.table, *ring, at, of_session);
+            *ring = ring::unlink(&mut self.table, *ring, at, session_ring);
         }
         self.table.remove(at)
     }
 
     /// Builds indexes, timers and rings, after a snapshot was read.
     pub(crate) fn rebuild(&mut self, sessions: &mut Sessions) -> AuditResult {
-        must(
+        ensure(
             self.table.rebuild_index(),
             "a ticket is found by its number",
         )?;
-        let hash = |ticket: &Ticket| ticket.converts().map(conversion_hash);
-        let index = HashIndex::of_table(&self.table, hash, |a, b| a.converts() == b.converts());
+        let hash = |ticket: &Ticket| ticket.converted_grant().map(conversion_hash);
+        let index = HashIndex::from_table(&self.table, hash, |a, b| {
+            a.converted_grant() == b.converted_grant()
+        });
         self.conversions = index.ok_or(Violation("a grant is converted once at a time"))?;
         let all = self.table.iter().map(|(at, ticket)| (ticket.id, at));
         let mut all: Vec<(TicketId, Ref<Ticket>)> = all.collect();
         all.sort_unstable_by_key(|(id, at)| (*id, at.raw()));
         all.into_iter()
-            .for_each(|(_, at)| self.enlist(at, sessions));
+            .for_each(|(_, at)| self.index_ticket(at, sessions));
         Ok(())
     }
 
     /// Checks indexes and timers.
     pub(crate) fn audit(&self) -> AuditResult {
         let all = || self.table.iter();
-        let converting = || all().filter_map(|(at, ticket)| Some((at, ticket.converts()?)));
+        let converting = || all().filter_map(|(at, ticket)| Some((at, ticket.converted_grant()?)));
         let are_found = converting().all(|(at, grant)| self.conversion_of(grant) == Some(at));
         let is_exact = converting().count() == self.conversions.len();
-        must(are_found && is_exact, "a grant finds its conversion")?;
-        must(
-            self.table.is_sound(|_| true),
+        ensure(are_found && is_exact, "a grant finds its conversion")?;
+        ensure(
+            self.table.is_consistent(|_| true),
             "a ticket is found, and ends in time",
         )
     }

@@ -4,7 +4,7 @@ use crate::base::ids::ZoneId;
 use crate::collections::hash_index::NameHasher;
 use crate::collections::named_table::NamedTable;
 use crate::collections::table::Ref;
-use crate::machine::integrity::audit::{AuditResult, must};
+use crate::machine::integrity::audit::{AuditResult, ensure};
 use crate::machine::store::records::User;
 use alloc::vec::Vec;
 
@@ -26,23 +26,23 @@ impl Users {
     }
 
     /// The record of a user that is about to get locks or to wait. It is created if necessary.
-    pub(crate) fn record_of(&mut self, zone: ZoneId, name: &[u8]) -> Ref<User> {
-        self.table.named(zone, name).unwrap_or_else(|| {
+    pub(crate) fn get_or_insert(&mut self, zone: ZoneId, name: &[u8]) -> Ref<User> {
+        self.table.find(zone, name).unwrap_or_else(|| {
             let (name, locks) = (name.into(), 0);
             self.table.insert(User { zone, name, locks })
         })
     }
 
     /// Adds to the number of locks that a user holds or waits for.
-    pub(crate) fn count(&mut self, user: Option<Ref<User>>, locks: usize) {
+    pub(crate) fn add_locks(&mut self, user: Option<Ref<User>>, locks: usize) {
         if let Some(user) = user {
             self.table.at_mut(user).locks += locks;
         }
     }
 
     /// Subtracts from the number of locks that a user holds or waits for. The record stays until
-    /// [`Self::forget_idle`], because a claim that ends may become a grant.
-    pub(crate) fn discount(&mut self, user: Option<Ref<User>>, locks: usize) {
+    /// [`Self::remove_idle`], because a claim that ends may become a grant.
+    pub(crate) fn subtract_locks(&mut self, user: Option<Ref<User>>, locks: usize) {
         let Some(at) = user else { return };
         let user = self.table.at_mut(at);
         user.locks -= locks;
@@ -52,10 +52,10 @@ impl Users {
     }
 
     /// Removes the records of users that have no locks left.
-    pub(crate) fn forget_idle(&mut self) {
+    pub(crate) fn remove_idle(&mut self) {
         for at in self.idle.drain(..) {
             // It may be listed twice, or have new locks.
-            if self.table.peek(at).is_some_and(|user| user.locks == 0) {
+            if self.table.try_at(at).is_some_and(|user| user.locks == 0) {
                 self.table.remove(at);
             }
         }
@@ -65,7 +65,7 @@ impl Users {
     pub(crate) fn rebuild(&mut self, claims: Vec<(Option<Ref<User>>, usize)>) -> AuditResult {
         claims
             .into_iter()
-            .for_each(|(user, locks)| self.count(user, locks));
-        must(self.table.rebuild_index(), "a user is found by name")
+            .for_each(|(user, locks)| self.add_locks(user, locks));
+        ensure(self.table.rebuild_index(), "a user is found by name")
     }
 }

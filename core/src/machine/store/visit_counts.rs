@@ -4,19 +4,19 @@ use crate::machine::Machine;
 
 impl Machine {
     /// How often records and events were visited, by commands, queries and snapshots.
-    pub(crate) fn visits(&self) -> u64 {
-        self.record_visits() + self.histories.visits()
+    pub(crate) fn total_visits(&self) -> u64 {
+        self.table_visits() + self.histories.visits()
     }
 
     /// The result of `read`, and how many records it visited.
-    pub(crate) fn count_visits<T>(&self, read: impl FnOnce() -> T) -> (T, usize) {
-        let before = self.record_visits();
+    pub(crate) fn measure_visits<T>(&self, read: impl FnOnce() -> T) -> (T, usize) {
+        let before = self.table_visits();
         let result = read();
-        let visits = usize::try_from(self.record_visits() - before);
+        let visits = usize::try_from(self.table_visits() - before);
         (result, visits.unwrap_or(usize::MAX))
     }
 
-    fn record_visits(&self) -> u64 {
+    fn table_visits(&self) -> u64 {
         self.locks.visits()
             + self.grants.visits()
             + self.queues.visits()

@@ -1,7 +1,7 @@
 //! Zones, expiry and left-over work share the budget of an entry (rule 42).
 
 use super::*;
-use crate::base::limits::{EXPIRY_BATCH_MAX, keys_before};
+use crate::base::limits::{EXPIRY_BATCH_MAX, key_budget_for_commands};
 use crate::protocol::log_codec;
 use alloc::format;
 
@@ -11,7 +11,7 @@ const MANY: u64 = 8 * EXPIRY_BATCH_MAX as u64;
 /// Makes a backlog that begins after 10 s at the latest.
 type Backlog = fn(&mut World);
 
-fn leases_end(world: &mut World) {
+fn backlog_of_expiries(world: &mut World) {
     let leases = (0..MANY).map(|nth| (RetryIdentity::None, lease(&format!("many/{nth}"))));
     world.batch(&leases.collect::<Vec<_>>());
 }
@@ -30,15 +30,15 @@ fn session_with(
     session
 }
 
-fn session_closes(world: &mut World) {
+fn backlog_of_closed_session(world: &mut World) {
     let session = session_with(world, Lifetime::Session, |nth| format!("many/{nth}"));
-    world.told(RetryIdentity::None, Operation::CloseSession { session });
+    world.execute_with_events(RetryIdentity::None, Operation::CloseSession { session });
 }
 
-fn crowd_is_served(world: &mut World) {
+fn backlog_of_waiters(world: &mut World) {
     let held = world.granted(RetryIdentity::None, lease("crowd")).fence;
     session_with(world, Lifetime::Session, |_| "crowd".into());
-    world.told(RetryIdentity::None, release("crowd", held));
+    world.execute_with_events(RetryIdentity::None, release("crowd", held));
 }
 
 /// A lease in this zone that ends after 10.001 s, and the ticket that waits for it.
@@ -52,21 +52,21 @@ fn lease_with_waiter(world: &mut World, zone: u32) -> TicketId {
 
 /// In which entry after its end a lease of `zone` passes on, beside a backlog in zone 1.
 fn entries_until_offer(level: Level, backlog: Backlog, zone: u32) -> usize {
-    let mut world = World::at(level, Limits::default());
+    let mut world = World::at_level(level, Limits::default());
     let ticket = lease_with_waiter(&mut world, zone);
     world.zone = 1;
     backlog(&mut world);
     world.ms += 10_001;
-    let offered = (1..100).find(|_| world.pass(0).contains(&Event::Offered { ticket }));
+    let offered = (1..100).find(|_| world.advance(0).contains(&Event::Offered { ticket }));
     offered.expect("the lease passes on")
 }
 
 #[test]
 fn a_lease_passes_on_at_once_beside_any_backlog() {
     let cases: [(Backlog, &[u32]); 3] = [
-        (leases_end, &[0, 2]),
-        (session_closes, &[0, 1, 2]),
-        (crowd_is_served, &[0, 1, 2]),
+        (backlog_of_expiries, &[0, 2]),
+        (backlog_of_closed_session, &[0, 1, 2]),
+        (backlog_of_waiters, &[0, 1, 2]),
     ];
     for (backlog, zones) in cases {
         for zone in zones {
@@ -81,16 +81,16 @@ fn a_backlog_gets_all_that_others_leave() {
     let mut world = World::new();
     lease_with_waiter(&mut world, 0);
     world.zone = 1;
-    leases_end(&mut world);
-    assert_eq!(world.pass(10_001).len(), keys_before(0));
+    backlog_of_expiries(&mut world);
+    assert_eq!(world.advance(10_001).len(), key_budget_for_commands(0));
 }
 
 #[test]
 fn expiry_keeps_up_with_the_commands_of_an_entry() {
     let mut world = World::new();
-    leases_end(&mut world);
-    world.pass(10_001);
-    for (commands, ended) in [(10, keys_before(10)), (256, EXPIRY_BATCH_MAX)] {
+    backlog_of_expiries(&mut world);
+    world.advance(10_001);
+    for (commands, ended) in [(10, key_budget_for_commands(10)), (256, EXPIRY_BATCH_MAX)] {
         let before = world.machine.grants_len();
         let claim = |nth| (RetryIdentity::None, lease(&format!("new/{commands}/{nth}")));
         world.batch(&(0..commands).map(claim).collect::<Vec<_>>());
@@ -110,7 +110,7 @@ fn zones_take_turns_if_they_are_more_than_the_budget() {
         world.batch(&leases.collect::<Vec<_>>());
     }
     world.ms += 10_000;
-    let events = (0..8).flat_map(|_| world.pass(0));
+    let events = (0..8).flat_map(|_| world.advance(0));
     let zones = events.map(|event| match event {
         Event::Lost { zone, .. } => zone,
         other => panic!("{other:?}"),
@@ -126,7 +126,7 @@ fn a_deferred_claim_takes_nothing_from_the_share_of_another_zone() {
     });
     lease_with_waiter(&mut world, 0);
     lease_with_waiter(&mut world, 1);
-    let events = world.pass(10_001);
+    let events = world.advance(10_001);
     assert!(
         matches!(events[..], [Event::Lost { .. }, Event::Lost { .. }]),
         "{events:?}"
@@ -141,9 +141,9 @@ fn a_backlog_does_not_defer_what_a_command_of_another_zone_causes() {
         world.queued(RetryIdentity::None, acquire("a", Shared, LEASE, 60_000));
     }
     world.zone = 1;
-    session_closes(&mut world);
+    backlog_of_closed_session(&mut world);
     world.zone = 0;
-    let (_, events) = world.told(RetryIdentity::None, release("a", held));
+    let (_, events) = world.execute_with_events(RetryIdentity::None, release("a", held));
     let offers = events.iter();
     let offers = offers.filter(|event| matches!(event, Event::Offered { .. }));
     assert_eq!(offers.count(), 3);
@@ -153,7 +153,7 @@ fn a_backlog_does_not_defer_what_a_command_of_another_zone_causes() {
 fn a_full_zone_says_so_while_another_one_is_behind() {
     let mut world = World::new();
     world.zone = 1;
-    session_closes(&mut world);
+    backlog_of_closed_session(&mut world);
     world.zone = 0;
     world.granted(RetryIdentity::None, lease("a"));
     world.machine.limits.sessions = 0;
@@ -163,15 +163,15 @@ fn a_full_zone_says_so_while_another_one_is_behind() {
         threads: true,
         grace_ms: None,
     };
-    let answer = world.ask(RetryIdentity::None, open);
+    let answer = world.execute(RetryIdentity::None, open);
     assert!(matches!(answer, Answer::Refused(Refusal::Quota { .. })));
 }
 
 #[test]
 fn left_over_work_goes_to_its_zone_when_the_level_rises() {
-    let mut world = World::at(Level::IN_TIME, Limits::default());
+    let mut world = World::at_level(Level::IN_TIME, Limits::default());
     world.zone = 1;
-    session_closes(&mut world);
+    backlog_of_closed_session(&mut world);
     let zones = |world: &World| world.machine.work.zones().collect::<Vec<_>>();
     assert_eq!(zones(&world), [ZoneId::default()]);
     let level = Level::SENDER_TIME.get();
@@ -187,13 +187,13 @@ fn left_over_work_goes_to_its_zone_when_the_level_rises() {
 #[test]
 fn searches_of_one_turn_leave_the_next_one_its_share() {
     let mut budget = WorkBudget::new(8, 0, 8);
-    let share = budget.share(2);
+    let share = budget.share_per_turn(2);
     budget.begin_turn(share);
-    budget.spend(4);
+    budget.spend_keys(4);
     budget.spend_channels(1000);
-    assert!(budget.is_used_up() && !budget.may_pass_channels());
+    assert!(budget.is_used_up() && !budget.can_skip_channels());
     budget.begin_turn(share);
-    assert!(!budget.is_used_up() && budget.may_pass_channels());
+    assert!(!budget.is_used_up() && budget.can_skip_channels());
     budget.end_turn();
-    assert!(!budget.may_pass_channels());
+    assert!(!budget.can_skip_channels());
 }

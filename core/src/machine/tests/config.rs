@@ -19,7 +19,7 @@ fn genesis() -> SharedConfig {
 
 pub(super) fn world() -> World {
     let mut world = World::new();
-    world.machine = Machine::new().in_cluster(genesis());
+    world.machine = Machine::new().with_genesis(genesis());
     world
 }
 
@@ -45,9 +45,9 @@ fn quota(name: &str, quota: Quota) -> Change {
     }
 }
 
-pub(super) fn configured(world: &mut World, change: Change) -> ConfigVersion {
-    let expect = world.machine.shared().mark();
-    match world.ask(RetryIdentity::None, configure(expect, change)) {
+pub(super) fn apply_change(world: &mut World, change: Change) -> ConfigVersion {
+    let expect = world.machine.shared_config().version();
+    match world.execute(RetryIdentity::None, configure(expect, change)) {
         Answer::Configured { mark } => mark,
         other => panic!("{other:?}"),
     }
@@ -56,11 +56,11 @@ pub(super) fn configured(world: &mut World, change: Change) -> ConfigVersion {
 #[test]
 fn a_change_is_named_by_its_slot_and_names_its_author() {
     let mut world = world();
-    let mark = configured(&mut world, policy(2));
-    assert_eq!(mark, world.machine.shared().mark());
+    let mark = apply_change(&mut world, policy(2));
+    assert_eq!(mark, world.machine.shared_config().version());
     assert_eq!(mark.change.get(), world.machine.applied().get());
-    assert_eq!(world.machine.shared().policy().members_min, 2);
-    let past = world.machine.shared().history().next().unwrap();
+    assert_eq!(world.machine.shared_config().policy().members_min, 2);
+    let past = world.machine.shared_config().history().next().unwrap();
     // The authenticated user counts more than the name in the request.
     assert_eq!(past.by, "ann");
     assert_eq!(past.stamp, world.machine.stamp());
@@ -69,17 +69,17 @@ fn a_change_is_named_by_its_slot_and_names_its_author() {
 #[test]
 fn a_change_based_on_an_old_version_is_refused_with_the_current_one() {
     let mut world = world();
-    let seen = world.machine.shared().mark();
-    let now = configured(&mut world, policy(2));
-    let late = world.ask(RetryIdentity::None, configure(seen, policy(3)));
+    let seen = world.machine.shared_config().version();
+    let now = apply_change(&mut world, policy(2));
+    let late = world.execute(RetryIdentity::None, configure(seen, policy(3)));
     assert_eq!(late, Answer::Refused(Refusal::ConfigMoved { now }));
-    assert_eq!(world.machine.shared().policy().members_min, 2);
+    assert_eq!(world.machine.shared_config().policy().members_min, 2);
 }
 
 #[test]
 fn of_two_in_one_entry_the_first_wins() {
     let mut world = world();
-    let seen = world.machine.shared().mark();
+    let seen = world.machine.shared_config().version();
     let next = ConfigVersion {
         change: ChangeId::new(world.machine.applied().next().get()),
         hash: 0,
@@ -91,7 +91,7 @@ fn of_two_in_one_entry_the_first_wins() {
         // A guess of the next change's number does not help.
         (none, configure(next, policy(3))),
     ]);
-    let now = world.machine.shared().mark();
+    let now = world.machine.shared_config().version();
     let answers = events.iter().map(|event| match event {
         Event::Answered { answer, .. } => answer.clone(),
         other => panic!("{other:?}"),
@@ -99,36 +99,36 @@ fn of_two_in_one_entry_the_first_wins() {
     let moved = Answer::Refused(Refusal::ConfigMoved { now });
     let expected = [Answer::Configured { mark: now }, moved.clone(), moved];
     assert_eq!(answers.collect::<Vec<_>>(), expected);
-    assert_eq!(world.machine.shared().policy().members_min, 1);
+    assert_eq!(world.machine.shared_config().policy().members_min, 1);
 }
 
 #[test]
 fn what_makes_no_sense_changes_nothing() {
     let mut world = world();
-    let before = world.machine.shared().clone();
-    let answer = world.ask(RetryIdentity::None, configure(before.mark(), policy(4)));
+    let before = world.machine.shared_config().clone();
+    let answer = world.execute(RetryIdentity::None, configure(before.version(), policy(4)));
     let why = ChangeConflict::MembersMin;
     assert_eq!(answer, Answer::Refused(Refusal::ConfigUnfit { why }));
-    assert_eq!(*world.machine.shared(), before);
+    assert_eq!(*world.machine.shared_config(), before);
 }
 
 #[test]
 fn a_retry_is_told_what_the_first_try_made() {
     let mut world = world();
-    let seen = world.machine.shared().mark();
-    let first = world.ask(RetryIdentity::None, configure(seen, policy(2)));
-    let now = configured(&mut world, policy(1));
+    let seen = world.machine.shared_config().version();
+    let first = world.execute(RetryIdentity::None, configure(seen, policy(2)));
+    let now = apply_change(&mut world, policy(1));
     assert_eq!(
-        world.ask(RetryIdentity::None, configure(seen, policy(2))),
+        world.execute(RetryIdentity::None, configure(seen, policy(2))),
         first
     );
-    assert_eq!(world.machine.shared().policy().members_min, 1);
+    assert_eq!(world.machine.shared_config().policy().members_min, 1);
     let moved = Answer::Refused(Refusal::ConfigMoved { now });
-    let other = world.ask(RetryIdentity::None, configure(seen, policy(3)));
+    let other = world.execute(RetryIdentity::None, configure(seen, policy(3)));
     assert_eq!(other, moved, "another change is no retry");
     // A client that knows the change in between, and asks for the same again, wants a new change.
     assert_ne!(
-        world.ask(RetryIdentity::None, configure(now, policy(2))),
+        world.execute(RetryIdentity::None, configure(now, policy(2))),
         first
     );
 }
@@ -138,39 +138,39 @@ fn a_retry_is_told_what_the_first_try_made() {
 #[test]
 fn a_change_that_comes_late_is_not_made() {
     let mut world = world();
-    let seen = world.machine.shared().mark();
-    let first = configured(&mut world, policy(2));
-    world.pass(1000);
+    let seen = world.machine.shared_config().version();
+    let first = apply_change(&mut world, policy(2));
+    world.advance(1000);
     let late = Validity {
         until: ClusterTime::ZERO,
         ..Validity::ALWAYS
     };
-    let again = world.valid(late, RetryIdentity::None, configure(seen, policy(2)));
+    let again = world.execute_with_validity(late, RetryIdentity::None, configure(seen, policy(2)));
     assert_eq!(again, Answer::Configured { mark: first });
-    let next = world.valid(late, RetryIdentity::None, configure(first, policy(1)));
+    let next = world.execute_with_validity(late, RetryIdentity::None, configure(first, policy(1)));
     assert_eq!(next, Answer::Refused(Refusal::Outdated));
-    assert_eq!(world.machine.shared().mark(), first);
+    assert_eq!(world.machine.shared_config().version(), first);
 }
 
 #[test]
 fn another_ones_equal_change_is_not_this_ones() {
     let mut world = world();
-    let seen = world.machine.shared().mark();
-    let now = configured(&mut world, policy(2));
+    let seen = world.machine.shared_config().version();
+    let now = apply_change(&mut world, policy(2));
     world.principal = "eve";
-    let answer = world.ask(RetryIdentity::None, configure(seen, policy(2)));
+    let answer = world.execute(RetryIdentity::None, configure(seen, policy(2)));
     assert_eq!(answer, Answer::Refused(Refusal::ConfigMoved { now }));
 }
 
 #[test]
 fn what_followed_a_forgotten_change_is_not_known_any_more() {
     let mut world = world();
-    let seen = world.machine.shared().mark();
+    let seen = world.machine.shared_config().version();
     for _ in 0..=limits::CONFIG_HISTORY_MAX {
-        configured(&mut world, policy(2));
+        apply_change(&mut world, policy(2));
     }
-    let now = world.machine.shared().mark();
-    let answer = world.ask(RetryIdentity::None, configure(seen, policy(2)));
+    let now = world.machine.shared_config().version();
+    let answer = world.execute(RetryIdentity::None, configure(seen, policy(2)));
     assert_eq!(answer, Answer::Refused(Refusal::ConfigMoved { now }));
 }
 
@@ -182,10 +182,10 @@ fn a_change_needs_no_room_among_the_locks() {
         ..Limits::default()
     });
     let limits = world.machine.limits;
-    world.machine = Machine::with_limits(limits).in_cluster(genesis());
-    let seen = world.machine.shared().mark();
+    world.machine = Machine::with_limits(limits).with_genesis(genesis());
+    let seen = world.machine.shared_config().version();
     let key = RetryIdentity::Key(RequestId::new(7));
-    let mark = match world.ask(key, configure(seen, policy(2))) {
+    let mark = match world.execute(key, configure(seen, policy(2))) {
         Answer::Configured { mark } => mark,
         other => panic!("{other:?}"),
     };
@@ -194,7 +194,7 @@ fn a_change_needs_no_room_among_the_locks() {
         seq: RequestSeq::new(1),
         done_through: RequestSeq::new(0),
     };
-    let again = world.ask(gone, configure(seen, policy(2)));
+    let again = world.execute(gone, configure(seen, policy(2)));
     assert_eq!(again, Answer::Configured { mark });
 }
 
@@ -206,14 +206,14 @@ fn a_zone_has_no_more_than_its_quota() {
         tickets: Some(1),
         sessions: Some(1),
     };
-    configured(&mut world, quota("small", few));
+    apply_change(&mut world, quota("small", few));
     world.zone = 1;
     world.granted(RetryIdentity::None, lease("a"));
     let wait = || acquire("a", Exclusive, Lifetime::Lease { ttl_ms: 1000 }, 1000);
     world.queued(RetryIdentity::None, wait());
     let full = |what| Answer::Refused(Refusal::Quota { what });
     assert_eq!(
-        world.ask(RetryIdentity::None, lease("b")),
+        world.execute(RetryIdentity::None, lease("b")),
         full(answer::Table::Locks)
     );
     world.session(9000, "");
@@ -224,13 +224,13 @@ fn a_zone_has_no_more_than_its_quota() {
         grace_ms: None,
     };
     assert_eq!(
-        world.ask(RetryIdentity::None, open),
+        world.execute(RetryIdentity::None, open),
         full(answer::Table::Sessions)
     );
     // Other zones keep their limits.
     world.zone = 0;
     world.granted(RetryIdentity::None, lease("b"));
-    configured(
+    apply_change(
         &mut world,
         quota(
             "small",
@@ -242,15 +242,15 @@ fn a_zone_has_no_more_than_its_quota() {
     );
     world.zone = 1;
     assert_eq!(
-        world.ask(RetryIdentity::None, wait()),
+        world.execute(RetryIdentity::None, wait()),
         full(answer::Table::Tickets)
     );
     world.granted(RetryIdentity::None, lease("b"));
 }
 
-fn closed(world: &mut World, access: Access) {
+fn set_access(world: &mut World, access: Access) {
     let name = "default".into();
-    configured(world, Change::Access { name, access });
+    apply_change(world, Change::Access { name, access });
 }
 
 #[test]
@@ -261,24 +261,24 @@ fn a_draining_zone_begins_nothing_new_and_serves_its_waiters() {
     let fence = world.granted(numbered(session, 1, 0), claim.clone()).fence;
     let waits = || acquire("a", Exclusive, Lifetime::Lease { ttl_ms: 60_000 }, 50_000);
     let (ticket, _) = world.queued(RetryIdentity::None, waits());
-    closed(&mut world, Access::Draining);
+    set_access(&mut world, Access::Draining);
     let refused = Answer::Refused(Refusal::ZoneClosed);
-    assert_eq!(world.ask(RetryIdentity::None, lease("free")), refused);
-    assert_eq!(world.ask(RetryIdentity::None, waits()), refused);
+    assert_eq!(world.execute(RetryIdentity::None, lease("free")), refused);
+    assert_eq!(world.execute(RetryIdentity::None, waits()), refused);
     let open = Operation::OpenSession {
         ttl_ms: 9000,
         identifier: Bytes::new(),
         threads: false,
         grace_ms: None,
     };
-    assert_eq!(world.ask(RetryIdentity::None, open), refused);
+    assert_eq!(world.execute(RetryIdentity::None, open), refused);
     // Sessions keep what they hold, and may enter it again.
     let entered = world.granted(numbered(session, 2, 1), claim);
     assert_eq!((entered.fence, entered.entered), (fence, 2));
-    world.ask(numbered(session, 3, 2), release("a", fence));
-    let (_, events) = world.told(numbered(session, 4, 3), release("a", fence));
+    world.execute(numbered(session, 3, 2), release("a", fence));
+    let (_, events) = world.execute_with_events(numbered(session, 4, 3), release("a", fence));
     assert_eq!(events, [Event::Offered { ticket }]);
-    closed(&mut world, Access::Open);
+    set_access(&mut world, Access::Open);
     world.granted(RetryIdentity::None, lease("free"));
 }
 
@@ -289,26 +289,26 @@ fn a_frozen_zone_grants_nothing() {
         .granted(RetryIdentity::None, acquire("a", Shared, LEASE, 0))
         .fence;
     let (ticket, _) = world.queued(key(1), acquire("a", Exclusive, LEASE, 50_000));
-    closed(&mut world, Access::Frozen);
+    set_access(&mut world, Access::Frozen);
     let refused = Answer::Refused(Refusal::ZoneClosed);
     let more = convert(fence, &[("a", Exclusive)], 0);
-    assert_eq!(world.ask(RetryIdentity::None, more), refused);
-    let handed = world.ask(RetryIdentity::None, transfer("a", fence, ticket));
+    assert_eq!(world.execute(RetryIdentity::None, more), refused);
+    let handed = world.execute(RetryIdentity::None, transfer("a", fence, ticket));
     assert_eq!(handed, refused);
-    world.ask(RetryIdentity::None, renew("a", fence, None));
-    let (_, events) = world.told(RetryIdentity::None, release("a", fence));
-    assert_eq!(ends(&events), [(ticket, refused)]);
+    world.execute(RetryIdentity::None, renew("a", fence, None));
+    let (_, events) = world.execute_with_events(RetryIdentity::None, release("a", fence));
+    assert_eq!(ended_tickets(&events), [(ticket, refused)]);
 }
 
 #[test]
 fn two_configurations_have_two_digests() {
     let [mut one, mut other] = [world(), world()];
     assert_eq!(one.machine.state_hash(), other.machine.state_hash());
-    configured(&mut one, policy(1));
-    configured(&mut other, policy(2));
+    apply_change(&mut one, policy(1));
+    apply_change(&mut other, policy(2));
     assert_ne!(one.machine.digest(), other.machine.digest());
     let without_cluster = Machine::new();
-    let in_cluster = Machine::new().in_cluster(genesis());
+    let in_cluster = Machine::new().with_genesis(genesis());
     assert_ne!(without_cluster.state_hash(), in_cluster.state_hash());
 }
 
@@ -316,19 +316,19 @@ fn two_configurations_have_two_digests() {
 fn a_snapshot_holds_the_configuration_and_what_was_answered() {
     let mut world = world();
     let none = RetryIdentity::None;
-    let seen = world.machine.shared().mark();
-    let made = world.ask(none, configure(seen, policy(2)));
-    let late = world.ask(none, configure(seen, policy(3)));
-    let now = world.machine.shared().mark();
-    let written = snapshots::WrittenSnapshot::of(&mut world.machine);
+    let seen = world.machine.shared_config().version();
+    let made = world.execute(none, configure(seen, policy(2)));
+    let late = world.execute(none, configure(seen, policy(3)));
+    let now = world.machine.shared_config().version();
+    let written = snapshots::WrittenSnapshot::from_machine(&mut world.machine);
     let restored = written.restored(Limits::default(), 7);
     let full = world.machine.state_hash();
     world.machine = restored.unwrap();
     assert_eq!(world.machine.state_hash(), full);
-    assert_eq!(world.machine.shared().mark(), now);
-    assert_eq!(world.machine.shared().history().count(), 1);
-    assert_eq!(world.ask(none, configure(seen, policy(2))), made);
-    assert_eq!(world.ask(none, configure(seen, policy(3))), late);
+    assert_eq!(world.machine.shared_config().version(), now);
+    assert_eq!(world.machine.shared_config().history().count(), 1);
+    assert_eq!(world.execute(none, configure(seen, policy(2))), made);
+    assert_eq!(world.execute(none, configure(seen, policy(3))), late);
 }
 
 /// Servers of the first release cannot read this change. All servers refuse it as long as one of
@@ -337,17 +337,17 @@ fn a_snapshot_holds_the_configuration_and_what_was_answered() {
 fn users_wait_until_all_servers_know_them() {
     for (level, is_made) in [(Level::FIRST, false), (Level::IN_TIME, true)] {
         let mut world = world();
-        configured(&mut world, policy(1));
+        apply_change(&mut world, policy(1));
         world.machine.level = level;
-        let seen = world.machine.shared().mark();
+        let seen = world.machine.shared_config().version();
         let warn = Change::Enforce(Enforcement::Warn);
-        let answer = world.ask(RetryIdentity::None, configure(seen, warn));
+        let answer = world.execute(RetryIdentity::None, configure(seen, warn));
         match answer {
             Answer::Configured { .. } => assert!(is_made),
             Answer::Refused(Refusal::Invalid { .. }) => assert!(!is_made),
             other => panic!("{other:?}"),
         }
-        assert_eq!(world.machine.shared().mark() != seen, is_made);
+        assert_eq!(world.machine.shared_config().version() != seen, is_made);
     }
 }
 
@@ -366,26 +366,26 @@ fn claims_whose_server_left_the_cluster_end() {
         let (nameless, _) = world.queued(RetryIdentity::None, wait());
         world.node = 1;
         if was_offered {
-            world.told(RetryIdentity::None, release("a", held));
-            world.pass(limits::ANSWER_MS);
+            world.execute_with_events(RetryIdentity::None, release("a", held));
+            world.advance(limits::ANSWER_MS);
             world.granted(RetryIdentity::None, shared(600_000));
         }
         let node = NodeId::new(3);
-        configured(&mut world, Change::Remove { node });
+        apply_change(&mut world, Change::Remove { node });
         assert_eq!(
             world.inspect("a").waiters.len(),
             2,
             "the server still votes"
         );
-        let next = world.machine.shared();
+        let next = world.machine.shared_config();
         let next = next.next_membership(world.machine.applied().next(), |_| true);
-        let events = world.entry(EntryKind::Stop, &[next.unwrap().encode()]);
+        let events = world.apply_entry(EntryKind::Stop, &[next.unwrap().encode()]);
         let cancelled = Answer::Refused(Refusal::Cancelled);
-        assert_eq!(ends(&events), [(nameless, cancelled.clone())]);
+        assert_eq!(ended_tickets(&events), [(nameless, cancelled.clone())]);
         world.granted(RetryIdentity::None, shared(600_000));
-        let kept = u64::try_from(limits::POSITION_KEPT.as_millis()).unwrap();
-        assert_eq!(world.pass(kept - 1), []);
-        assert_eq!(ends(&world.pass(1)), [(named, cancelled)]);
+        let kept = u64::try_from(limits::POSITION_RETENTION.as_millis()).unwrap();
+        assert_eq!(world.advance(kept - 1), []);
+        assert_eq!(ended_tickets(&world.advance(1)), [(named, cancelled)]);
     }
 }
 
@@ -393,12 +393,13 @@ fn claims_whose_server_left_the_cluster_end() {
 #[test]
 fn a_change_that_older_rights_allowed_is_not_made() {
     let mut world = world();
-    let checked = Some(world.machine.shared().mark().change);
-    let guessed = configured(&mut world, Change::Enforce(Enforcement::Warn));
+    let checked = Some(world.machine.shared_config().version().change);
+    let guessed = apply_change(&mut world, Change::Enforce(Enforcement::Warn));
     let validity = Validity {
         checked,
         ..Validity::ALWAYS
     };
-    let answer = world.valid(validity, RetryIdentity::None, configure(guessed, policy(2)));
+    let answer =
+        world.execute_with_validity(validity, RetryIdentity::None, configure(guessed, policy(2)));
     assert_eq!(answer, Answer::Refused(Refusal::Outdated));
 }

@@ -32,14 +32,18 @@ fn the_most_contended_locks_come_first_with_their_holders() {
 #[test]
 fn during_a_lock_delay_the_former_holder_is_the_blocker() {
     let mut world = World::new();
-    let holder = delayed(30_000, acquire("a", Exclusive, Lifetime::Static, 0));
+    let holder = with_lock_delay(30_000, acquire("a", Exclusive, Lifetime::Static, 0));
     let fence = world.granted(RetryIdentity::None, holder).fence;
     world.queued(
         RetryIdentity::None,
         acquire("a", Exclusive, Lifetime::Static, 60_000),
     );
-    drop(world.told(RetryIdentity::None, force("a", fence)));
+    drop(world.execute_with_events(RetryIdentity::None, force("a", fence)));
     let contended = world.machine.most_contended(1);
     assert_eq!(contended[0].holder, "h");
-    assert_eq!(world.machine.noted(), 3, "granted, waits, forced");
+    assert_eq!(
+        world.machine.recorded_event_count(),
+        3,
+        "granted, waits, forced"
+    );
 }

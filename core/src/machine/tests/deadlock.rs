@@ -21,7 +21,7 @@ impl Clients {
     }
 
     fn in_world(mut world: World, count: usize) -> Self {
-        let all = (0..count).map(|_| (world.session_of(A_MINUTE, "", false), 0));
+        let all = (0..count).map(|_| (world.session_with_threads(A_MINUTE, "", false), 0));
         let all = all.collect();
         Self { world, all }
     }
@@ -41,7 +41,7 @@ impl Clients {
                 Lifetime::Lease { ttl_ms: 1000 },
             )
         };
-        let waits = self.world.ask(key(id), Operation::Acquire(acquire));
+        let waits = self.world.execute(key(id), Operation::Acquire(acquire));
         assert!(matches!(waits, Answer::Queued { .. }), "{waits:?}");
     }
 
@@ -59,7 +59,7 @@ impl Clients {
             ..Acquire::of(LockSet::new(parts.collect()).unwrap(), Lifetime::Session)
         };
         let client = numbered(*session, *seq, seq.saturating_sub(2));
-        self.world.ask(client, Operation::Acquire(acquire))
+        self.world.execute(client, Operation::Acquire(acquire))
     }
 
     fn take(&mut self, client: usize, name: &str) {
@@ -75,11 +75,11 @@ impl Clients {
     /// The members of the deadlock that a claim would cause. A star marks a waiting claim. The
     /// others are sessions.
     fn cycle(&mut self, client: usize, name: &str) -> Vec<String> {
-        told(&self.claim(client, &[(name, Exclusive)], false))
+        deadlock_members(&self.claim(client, &[(name, Exclusive)], false))
     }
 }
 
-fn told(answer: &Answer) -> Vec<String> {
+fn deadlock_members(answer: &Answer) -> Vec<String> {
     let Answer::Refused(Refusal::Deadlock { by }) = answer else {
         panic!("{answer:?}");
     };
@@ -173,8 +173,8 @@ fn one_lock_to_choose_from_is_no_choice() {
         acquire.any = Some(0);
     }
     let client = numbered(*session, *seq, 0);
-    let answer = clients.world.ask(client, operation);
-    assert_eq!(told(&answer), ["client-1", "client-0"]);
+    let answer = clients.world.execute(client, operation);
+    assert_eq!(deadlock_members(&answer), ["client-1", "client-0"]);
 }
 
 /// The third client waits for the second, which waits for the first. The third does not wait for
@@ -188,7 +188,10 @@ fn modes_that_go_together_do_not_wait_for_each_other() {
     clients.wait(1, "a");
     clients.wait(0, "b");
     let refused = clients.claim(2, &[("a", Shared)], false);
-    assert_eq!(told(&refused), ["client-1*", "client-0", "client-2"]);
+    assert_eq!(
+        deadlock_members(&refused),
+        ["client-1*", "client-0", "client-2"]
+    );
 }
 
 #[test]
@@ -214,7 +217,8 @@ fn a_client_of_many_threads_is_queued_without_a_deadlock_check() {
         threads: true,
         grace_ms: None,
     };
-    let Answer::SessionOpened { session, .. } = clients.world.ask(RetryIdentity::None, open) else {
+    let Answer::SessionOpened { session, .. } = clients.world.execute(RetryIdentity::None, open)
+    else {
         panic!("it opens");
     };
     clients.all.push((session, 0));
@@ -231,7 +235,7 @@ fn a_client_of_many_threads_is_queued_without_a_deadlock_check() {
 fn a_queued_claim_of_any_client_can_be_part_of_a_deadlock() {
     for together in [Exclusive, Shared] {
         let mut clients = Clients::new(1);
-        let session = clients.world.session_of(A_MINUTE, "", true);
+        let session = clients.world.session_with_threads(A_MINUTE, "", true);
         clients.all.push((session, 0));
         clients.take(0, "b");
         let held = acquire("a", Exclusive, Lifetime::Static, 0);
@@ -239,7 +243,7 @@ fn a_queued_claim_of_any_client_can_be_part_of_a_deadlock() {
         let answer = clients.claim(1, &[("a", together), ("b", Exclusive)], false);
         assert!(matches!(answer, Answer::Queued { .. }), "{answer:?}");
         let answer = clients.claim(0, &[("a", together)], false);
-        assert_eq!(told(&answer), ["client-1*", "client-0"]);
+        assert_eq!(deadlock_members(&answer), ["client-1*", "client-0"]);
     }
 }
 
@@ -252,7 +256,7 @@ fn re_entrant_claims_of_one_session_do_not_wait_for_each_other() {
         assert!(matches!(waits, Answer::Queued { .. }), "{waits:?}");
     }
     let plain = clients.claim(0, &[("a", Exclusive)], false);
-    assert_eq!(told(&plain), ["client-0*"]);
+    assert_eq!(deadlock_members(&plain), ["client-0*"]);
 }
 
 #[test]
@@ -264,8 +268,8 @@ fn what_has_expired_is_in_no_cycle() {
     let session = clients.all[0].0;
     clients
         .world
-        .told(RetryIdentity::None, Operation::CloseSession { session });
-    clients.all[0] = (clients.world.session_of(A_MINUTE, "", false), 0);
+        .execute_with_events(RetryIdentity::None, Operation::CloseSession { session });
+    clients.all[0] = (clients.world.session_with_threads(A_MINUTE, "", false), 0);
     clients.take(1, "a");
     clients.wait(0, "b");
 }
@@ -390,9 +394,14 @@ fn an_earlier_waiter_waits_for_a_conversion() {
         wait_ms: A_MINUTE,
     });
     let (session, seq) = clients.all[0];
-    let refused = clients.world.ask(numbered(session, seq + 1, seq), convert);
+    let refused = clients
+        .world
+        .execute(numbered(session, seq + 1, seq), convert);
     // The second client waits for the third, which would wait for the first.
-    assert_eq!(told(&refused), ["client-1", "client-2*", "client-0*"]);
+    assert_eq!(
+        deadlock_members(&refused),
+        ["client-1", "client-2*", "client-0*"]
+    );
 }
 
 /// A dry run reports the deadlock too.
@@ -426,7 +435,10 @@ fn a_dry_run_reports_the_deadlock_of_a_conversion() {
     let DryRun::Fail(foreseen) = clients.world.machine.dry_run(&command) else {
         panic!("it would wait for itself");
     };
-    assert_eq!(told(&Answer::Refused(foreseen)), ["client-1", "client-0"]);
+    assert_eq!(
+        deadlock_members(&Answer::Refused(foreseen)),
+        ["client-1", "client-0"]
+    );
 }
 
 #[test]

@@ -30,9 +30,9 @@ fn a_retried_wait_keeps_its_position() {
         (ticket, 2),
         "a retry may want to wait less"
     );
-    world.told(RetryIdentity::None, release("a", held));
-    world.pass(OFFER_MS);
-    let (answer, _) = world.told(RetryIdentity::None, Operation::Confirm { ticket });
+    world.execute_with_events(RetryIdentity::None, release("a", held));
+    world.advance(OFFER_MS);
+    let (answer, _) = world.execute_with_events(RetryIdentity::None, Operation::Confirm { ticket });
     let again = world.granted(key(1), wait(9000));
     assert!(matches!(answer, Answer::Granted(grant) if grant.fence == again.fence));
     assert!(again.replayed);
@@ -44,14 +44,14 @@ fn a_retry_after_the_end_takes_nothing() {
     let session = world.session(1_000_000, "");
     for (client, name) in [(key(1), "a"), (numbered(session, 1, 0), "b")] {
         let fence = world.granted(client, lease(name)).fence;
-        world.ask(RetryIdentity::None, release(name, fence));
+        world.execute(RetryIdentity::None, release(name, fence));
         assert_eq!(
-            world.ask(client, lease(name)),
+            world.execute(client, lease(name)),
             Answer::Refused(Refusal::Over)
         );
         let held = world.granted(RetryIdentity::None, lease(name)).fence;
         assert_eq!(
-            world.ask(client, lease(name)),
+            world.execute(client, lease(name)),
             Answer::Refused(Refusal::Over)
         );
         assert_eq!(world.inspect(name).holders[0].fence, held);
@@ -67,8 +67,8 @@ fn the_first_answer_is_given_again() {
         (numbered(session, 1, 0), numbered(session, 2, 0), "b"),
     ] {
         let fence = world.granted(RetryIdentity::None, lease(name)).fence;
-        let refused = world.ask(other, lease(name));
-        let released = world.ask(client, release(name, fence));
+        let refused = world.execute(other, lease(name));
+        let released = world.execute(client, release(name, fence));
         assert_eq!(
             released,
             Answer::Released {
@@ -77,9 +77,9 @@ fn the_first_answer_is_given_again() {
                 entered: 0,
             }
         );
-        assert_eq!(world.ask(client, release(name, fence)), released);
+        assert_eq!(world.execute(client, release(name, fence)), released);
         assert_eq!(
-            world.ask(other, lease(name)),
+            world.execute(other, lease(name)),
             refused,
             "though it would be free now"
         );
@@ -90,8 +90,8 @@ fn the_first_answer_is_given_again() {
         threads: false,
         grace_ms: None,
     };
-    let opened = world.ask(key(3), open.clone());
-    assert_eq!(world.ask(key(3), open), opened);
+    let opened = world.execute(key(3), open.clone());
+    assert_eq!(world.execute(key(3), open), opened);
 }
 
 #[test]
@@ -99,17 +99,20 @@ fn an_id_names_one_request() {
     let mut world = World::new();
     let session = world.session(1_000_000, "");
     for client in [key(1), numbered(session, 1, 0)] {
-        world.ask(client, lease("a"));
+        world.execute(client, lease("a"));
         let reused = Answer::Refused(Refusal::RequestIdReused);
-        assert_eq!(world.ask(client, lease("b")), reused);
-        assert_eq!(world.ask(client, acquire("a", Shared, LEASE, 0)), reused);
+        assert_eq!(world.execute(client, lease("b")), reused);
+        assert_eq!(
+            world.execute(client, acquire("a", Shared, LEASE, 0)),
+            reused
+        );
         let Operation::Acquire(renamed) = lease("a") else {
             panic!("it is a claim");
         };
         let holder = Bytes::from_static(b"another address");
         let again = Operation::Acquire(Acquire { holder, ..renamed });
         assert_ne!(
-            world.ask(client, again),
+            world.execute(client, again),
             reused,
             "the holder's name is not part of the request"
         );
@@ -131,7 +134,7 @@ fn a_renewal_is_never_answered_from_memory() {
             renewal: Some(number),
             remaining_ms: None,
         };
-        assert_eq!(world.ask(key(1), renew("a", fence, None)), renewed);
+        assert_eq!(world.execute(key(1), renew("a", fence, None)), renewed);
         assert_eq!(world.inspect("a").holders[0].remaining_ms, Some(10_000));
     }
     let renewed = Answer::Renewed {
@@ -141,7 +144,10 @@ fn a_renewal_is_never_answered_from_memory() {
         renewal: Some(4),
         remaining_ms: None,
     };
-    assert_eq!(world.ask(key(1), renew("a", fence, Some(20_000))), renewed);
+    assert_eq!(
+        world.execute(key(1), renew("a", fence, Some(20_000))),
+        renewed
+    );
     assert_eq!(world.inspect("a").holders[0].remaining_ms, Some(20_000));
 }
 
@@ -154,7 +160,7 @@ fn a_session_has_a_window_and_what_is_confirmed_is_forgotten() {
     let session = world.session(1_000_000, "");
     world.granted(numbered(session, 2, 0), lease("b"));
     let busy = Answer::Refused(Refusal::SessionBusy);
-    assert_eq!(world.ask(numbered(session, 3, 0), lease("c")), busy);
+    assert_eq!(world.execute(numbered(session, 3, 0), lease("c")), busy);
     world.granted(numbered(session, 1, 0), lease("a"));
     assert!(
         world.granted(numbered(session, 2, 0), lease("b")).replayed,
@@ -162,7 +168,10 @@ fn a_session_has_a_window_and_what_is_confirmed_is_forgotten() {
     );
     world.granted(numbered(session, 3, 1), lease("c"));
     let forgotten = Answer::Refused(Refusal::Forgotten);
-    assert_eq!(world.ask(numbered(session, 1, 0), lease("a")), forgotten);
+    assert_eq!(
+        world.execute(numbered(session, 1, 0), lease("a")),
+        forgotten
+    );
     assert!(world.granted(numbered(session, 2, 0), lease("b")).replayed);
 }
 
@@ -178,13 +187,13 @@ fn an_unreachably_high_request_number_is_refused() {
         (u64::MAX, 0),
         (u64::MAX, u64::MAX - 1),
     ] {
-        let answer = world.ask(numbered(session, seq, done_through), lease("a"));
+        let answer = world.execute(numbered(session, seq, done_through), lease("a"));
         assert!(
             matches!(answer, Answer::Refused(Refusal::Invalid { .. })),
             "{answer:?}"
         );
     }
-    let next = world.machine.next_seq(ZoneId::new(0), session);
+    let next = world.machine.next_request_seq(ZoneId::new(0), session);
     assert_eq!(next, Ok(RequestSeq::new(1)));
 }
 
@@ -192,10 +201,10 @@ fn an_unreachably_high_request_number_is_refused() {
 fn a_key_is_kept_for_its_time_and_no_longer() {
     let mut world = World::new();
     let fence = world.granted(RetryIdentity::None, lease("a")).fence;
-    world.ask(key(1), release("a", fence));
+    world.execute(key(1), release("a", fence));
     world.ms += DEDUPE_MS - 1;
     assert_eq!(
-        world.ask(key(1), lease("b")),
+        world.execute(key(1), lease("b")),
         Answer::Refused(Refusal::RequestIdReused)
     );
     world.ms += 2000;
@@ -207,14 +216,14 @@ fn a_key_is_kept_while_its_grant_lives() {
     let mut world = World::new();
     let lock = acquire("a", Exclusive, Lifetime::Static, 0);
     let fence = world.granted(key(1), lock.clone()).fence;
-    world.pass(DEDUPE_MS * 10);
+    world.advance(DEDUPE_MS * 10);
     assert!(world.granted(key(1), lock.clone()).replayed);
-    world.ask(RetryIdentity::None, release("a", fence));
+    world.execute(RetryIdentity::None, release("a", fence));
     assert_eq!(
-        world.ask(key(1), lock.clone()),
+        world.execute(key(1), lock.clone()),
         Answer::Refused(Refusal::Over)
     );
-    world.pass(DEDUPE_MS + 1000);
+    world.advance(DEDUPE_MS + 1000);
     assert!(!world.granted(key(1), lock).replayed);
 }
 
@@ -225,13 +234,13 @@ fn a_full_table_of_answers_refuses_new_keys_and_keeps_the_old() {
         ..Limits::default()
     });
     let fence = world.granted(key(1), lease("a")).fence;
-    let released = world.ask(key(2), release("a", fence));
+    let released = world.execute(key(2), release("a", fence));
     let full = Answer::Refused(Refusal::Quota {
         what: answer::Table::Answers,
     });
-    assert_eq!(world.ask(key(3), lease("b")), full);
-    assert_eq!(world.ask(key(2), release("a", fence)), released);
+    assert_eq!(world.execute(key(3), lease("b")), full);
+    assert_eq!(world.execute(key(2), release("a", fence)), released);
     world.granted(RetryIdentity::None, lease("b"));
-    world.pass(DEDUPE_MS + 1000);
+    world.advance(DEDUPE_MS + 1000);
     world.granted(key(3), lease("c"));
 }

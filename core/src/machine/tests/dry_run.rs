@@ -1,6 +1,6 @@
 //! A dry run predicts what a command does.
 
-use super::workload::{Choice, Workload, entries, limits, pick, sound};
+use super::workload::{Choice, Workload, entries, limits, make_valid, pick};
 use super::*;
 use crate::base::limits::BLOCKERS_SHOWN_MAX;
 use crate::machine::DryRun;
@@ -11,7 +11,7 @@ use proptest::prelude::*;
 
 /// A new command without a session, or of a session that may have ended. `None` for commands that
 /// only servers send.
-fn fresh(load: &mut Workload, choice: Choice) -> Option<Command> {
+fn fresh_command(load: &mut Workload, choice: Choice) -> Option<Command> {
     let (kind, a, b, _) = choice;
     load.seq += 1;
     let seq = 10_000 + load.seq;
@@ -20,7 +20,7 @@ fn fresh(load: &mut Workload, choice: Choice) -> Option<Command> {
         None => RetryIdentity::None,
     };
     let kind = if kind < 100 { 0 } else { kind };
-    let operation = sound(load.operation((kind, a, b, choice.3), client));
+    let operation = make_valid(load.operation((kind, a, b, choice.3), client));
     let is_servers = matches!(
         operation,
         Operation::Detach { .. } | Operation::Confirm { .. }
@@ -40,7 +40,7 @@ fn fresh(load: &mut Workload, choice: Choice) -> Option<Command> {
 }
 
 /// The fences of all grants.
-fn held(machine: &Machine) -> BTreeSet<Fence> {
+fn held_fences(machine: &Machine) -> BTreeSet<Fence> {
     let now = machine.stamp();
     let views = ["a", "b", "c"].map(|name| machine.lock_view(ZoneId::new(0), &path(name), now));
     let holders = views.iter().flat_map(|view| &view.holders);
@@ -50,7 +50,12 @@ fn held(machine: &Machine) -> BTreeSet<Fence> {
 /// Whether a command did what was predicted, and ended the grants in `ends`. Each of the `served`
 /// claims may have ended one more grant, because a conversion replaces a grant by one with another
 /// fence.
-fn is_done(answer: &Answer, ends: &[Blocker], lost: &BTreeSet<Fence>, served: usize) -> bool {
+fn matches_prediction(
+    answer: &Answer,
+    ends: &[Blocker],
+    lost: &BTreeSet<Fence>,
+    served: usize,
+) -> bool {
     let ends: BTreeSet<Fence> = ends.iter().map(|end| end.fence).collect();
     match answer {
         Answer::Refused(_)
@@ -89,7 +94,7 @@ fn is_done(answer: &Answer, ends: &[Blocker], lost: &BTreeSet<Fence>, served: us
 }
 
 proptest! {
-    #![proptest_config(crate::base::test_cases::cases(600))]
+    #![proptest_config(crate::base::test_cases::config_with_cases(600))]
 
     #[test]
     fn a_dry_run_predicts_what_happens(
@@ -102,16 +107,16 @@ proptest! {
             load.step(time, &entry);
         }
         for choice in choices {
-            let Some(command) = fresh(&mut load, choice) else {
+            let Some(command) = fresh_command(&mut load, choice) else {
                 continue;
             };
             // A command ignores grants and claims that have expired but are not removed yet. A dry
             // run still counts them.
-            if load.machine.is_behind() || !load.machine.zones.contains_key(&command.zone) {
+            if load.machine.has_expiry_backlog() || !load.machine.zones.contains_key(&command.zone) {
                 continue;
             }
             let outcome = load.machine.dry_run(&command);
-            let before = held(&load.machine);
+            let before = held_fences(&load.machine);
             let (stamp, slot) = (load.machine.stamp(), load.machine.applied().next());
             let entry = Entry::new(EntryKind::Batch, stamp, &[log_codec::encode(&command)]);
             let mut events = vec![];
@@ -123,19 +128,19 @@ proptest! {
             let answer = answers.into_iter().next().expect("each command has an answer");
             let is_served = |event: &&Event| matches!(event, Event::Ended { answer: Answer::Granted(_), .. });
             let served = events.iter().filter(is_served).count();
-            let lost = before.difference(&held(&load.machine)).copied().collect();
+            let lost = before.difference(&held_fences(&load.machine)).copied().collect();
             let same = match (&outcome, answer) {
                 (DryRun::Get(parts), Answer::Granted(grant)) => {
                     parts.iter().all(|part| grant.parts.of(&part.key) == Some(part))
                 }
                 (DryRun::Get(_), Answer::Converted { .. }) => true,
                 (DryRun::Wait { position, .. }, Answer::Queued { position: at, .. }) => position == at,
-                (DryRun::Do { ends }, answer) => is_done(answer, ends, &lost, served),
+                (DryRun::Do { ends }, answer) => matches_prediction(answer, ends, &lost, served),
                 (DryRun::Fail(expected), Answer::Refused(refusal)) => expected == refusal,
                 _ => false,
             };
             prop_assert!(same, "{:?} was told {:?}, and was {:?}; lost {:?}", command, outcome, answer, lost);
-            load.learn(&events);
+            load.record_events(&events);
         }
     }
 }

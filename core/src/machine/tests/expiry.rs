@@ -18,12 +18,12 @@ fn a_lease_ends_at_its_ttl_and_not_before() {
         world.machine.next_deadline(),
         Some(ClusterTime::ZERO.plus(Duration::from_millis(11_000)))
     );
-    assert_eq!(world.pass(9_999), []);
-    assert_eq!(world.pass(1), [lost("a", fence)]);
+    assert_eq!(world.advance(9_999), []);
+    assert_eq!(world.advance(1), [lost("a", fence)]);
     assert_eq!(world.machine.next_deadline(), None);
     let refused = Answer::Refused(Refusal::NotHeld);
     assert_eq!(
-        world.ask(RetryIdentity::None, renew("a", fence, None)),
+        world.execute(RetryIdentity::None, renew("a", fence, None)),
         refused
     );
     let already = Answer::Released {
@@ -31,7 +31,10 @@ fn a_lease_ends_at_its_ttl_and_not_before() {
         already: true,
         entered: 0,
     };
-    assert_eq!(world.ask(RetryIdentity::None, release("a", fence)), already);
+    assert_eq!(
+        world.execute(RetryIdentity::None, release("a", fence)),
+        already
+    );
 }
 
 /// A paused leader continues, and the renewals are still in its socket (rule 22, failure F4d).
@@ -62,7 +65,7 @@ fn a_renewal_in_the_entry_that_would_end_it_comes_first() {
         }
     ));
     // The renewal counts from the stamp of that entry.
-    assert_eq!(world.pass(9_999), []);
+    assert_eq!(world.advance(9_999), []);
     assert_eq!(world.inspect("a").holders.len(), 1);
 }
 
@@ -70,9 +73,9 @@ fn a_renewal_in_the_entry_that_would_end_it_comes_first() {
 fn a_renewal_after_the_end_is_too_late() {
     let mut world = World::new();
     let fence = world.granted(RetryIdentity::None, lease("a")).fence;
-    world.pass(10_000);
+    world.advance(10_000);
     world.ms += 1;
-    let answer = world.ask(RetryIdentity::None, renew("a", fence, None));
+    let answer = world.execute(RetryIdentity::None, renew("a", fence, None));
     assert_eq!(answer, Answer::Refused(Refusal::NotHeld));
 }
 
@@ -80,7 +83,7 @@ fn a_renewal_after_the_end_is_too_late() {
 fn a_new_leader_gives_grace_once_in_a_while() {
     let mut world = World::new();
     let grace = u64::try_from(GRACE.as_millis()).unwrap();
-    world.pass(20_000);
+    world.advance(20_000);
     let fence = world.granted(RetryIdentity::None, lease("a")).fence;
     world.ms += 9_900;
     assert_eq!(world.start(Fence::default()), []);
@@ -91,12 +94,12 @@ fn a_new_leader_gives_grace_once_in_a_while() {
         [],
         "a start during the grace does not extend it"
     );
-    assert_eq!(world.pass(1), [lost("a", fence)]);
+    assert_eq!(world.advance(1), [lost("a", fence)]);
     let fence = world.granted(RetryIdentity::None, lease("a")).fence;
     world.ms += 9_000;
     world.start(Fence::default());
     assert_eq!(
-        world.pass(1_000),
+        world.advance(1_000),
         [lost("a", fence)],
         "less than ten seconds after the last grace"
     );
@@ -109,12 +112,12 @@ fn grace_revives_nothing_that_had_expired() {
         ..Limits::default()
     };
     let mut world = World::with_limits(limits);
-    world.pass(20_000);
+    world.advance(20_000);
     for name in ["a", "b", "c"] {
         world.granted(RetryIdentity::None, lease(name));
     }
     assert_eq!(
-        world.pass(10_000).len(),
+        world.advance(10_000).len(),
         1,
         "the others have expired, but are not removed yet"
     );
@@ -126,7 +129,7 @@ fn grace_revives_nothing_that_had_expired() {
 #[test]
 fn grace_is_not_for_waits_and_offers() {
     let mut world = World::new();
-    world.pass(20_000);
+    world.advance(20_000);
     world.granted(
         RetryIdentity::None,
         acquire("a", Exclusive, Lifetime::Static, 0),
@@ -134,7 +137,7 @@ fn grace_is_not_for_waits_and_offers() {
     let (ticket, _) = world.queued(RetryIdentity::None, acquire("a", Exclusive, LEASE, 1000));
     world.ms += 999;
     assert_eq!(world.start(Fence::default()), []);
-    assert_eq!(ends(&world.pass(1))[0].0, ticket);
+    assert_eq!(ended_tickets(&world.advance(1))[0].0, ticket);
 }
 
 #[test]
@@ -149,7 +152,7 @@ fn one_entry_ends_so_many_and_the_rest_is_dead_meanwhile() {
         .map(|name| world.granted(RetryIdentity::None, lease(name)).fence)
         .collect();
     assert_eq!(
-        world.pass(10_000),
+        world.advance(10_000),
         [lost("k0", fences[0]), lost("k1", fences[1])]
     );
     assert_eq!(
@@ -218,12 +221,12 @@ fn a_crowd_is_served_in_pieces_and_in_order() {
         let operation = acquire("a", Shared, Lifetime::Session, 60_000);
         tickets.push(world.queued(numbered(session, seq, 0), operation).0);
     }
-    let (_, events) = world.told(RetryIdentity::None, release("a", held));
-    let mut served = ends(&events);
+    let (_, events) = world.execute_with_events(RetryIdentity::None, release("a", held));
+    let mut served = ended_tickets(&events);
     assert_eq!(served.len(), 2);
     assert_eq!(world.machine.next_deadline(), Some(world.machine.stamp()));
     while served.len() < 7 {
-        let more = ends(&world.batch(&[]));
+        let more = ended_tickets(&world.batch(&[]));
         assert!(!more.is_empty() && more.len() <= 2);
         served.extend(more);
     }
@@ -244,9 +247,9 @@ fn a_session_with_many_locks_loses_them_in_pieces() {
             acquire(&name, Exclusive, Lifetime::Session, 0),
         );
     }
-    let mut events = world.pass(1000);
+    let mut events = world.advance(1000);
     assert_eq!(events.len(), 3, "the session itself and two of its locks");
-    let (answer, more) = world.told(RetryIdentity::None, lease("x"));
+    let (answer, more) = world.execute_with_events(RetryIdentity::None, lease("x"));
     assert!(matches!(answer, Answer::Granted(_)));
     events.extend(more);
     events.extend(world.batch(&[]));
@@ -295,8 +298,8 @@ fn many_grants_of_one_slot_have_fences_of_their_own() {
             world.batch_unaudited(&chunk);
         }
     }
-    let (_, events) = world.told(RetryIdentity::None, release("a", held));
-    assert_eq!(ends(&events).len(), 70_000);
+    let (_, events) = world.execute_with_events(RetryIdentity::None, release("a", held));
+    assert_eq!(ended_tickets(&events).len(), 70_000);
     assert_eq!(world.machine.audit(), Ok(()));
     assert!(
         world

@@ -16,18 +16,18 @@ fn world_at(level: Level) -> World {
         overdue_batch: OVERDUE,
         ..Limits::default()
     };
-    World::at(level, limits)
+    World::at_level(level, limits)
 }
 
 /// Takes `count` shared leases of one lock, and lets all of them expire.
-fn crowd(world: &mut World, count: usize) {
+fn add_expired_leases(world: &mut World, count: usize) {
     for _ in 0..count {
         world.granted(RetryIdentity::None, acquire("a", Shared, LEASE, 0));
     }
     world.ms += 10_000;
 }
 
-fn lost(events: &[Event]) -> usize {
+fn count_lost(events: &[Event]) -> usize {
     let lost = events.iter();
     lost.filter(|event| matches!(event, Event::Lost { .. }))
         .count()
@@ -35,10 +35,14 @@ fn lost(events: &[Event]) -> usize {
 
 /// Repeats a command as its server does until it is decided. Returns the answer and the number of
 /// tries.
-fn asked_until_decided(world: &mut World, operation: &Operation, most: usize) -> (Answer, usize) {
+fn retry_until_decided(world: &mut World, operation: &Operation, most: usize) -> (Answer, usize) {
     for tries in 1.. {
-        let (answer, events) = world.told(key(1), operation.clone());
-        assert!(lost(&events) <= most, "one entry ends {}", lost(&events));
+        let (answer, events) = world.execute_with_events(key(1), operation.clone());
+        assert!(
+            count_lost(&events) <= most,
+            "one entry ends {}",
+            count_lost(&events)
+        );
         if answer != Answer::Refused(Refusal::Outdated) {
             return (answer, tries);
         }
@@ -49,8 +53,8 @@ fn asked_until_decided(world: &mut World, operation: &Operation, most: usize) ->
 #[test]
 fn a_crowd_that_ended_goes_in_pieces_and_then_the_lock_is_free() {
     let mut world = world();
-    crowd(&mut world, 23);
-    let (answer, tries) = asked_until_decided(&mut world, &lease("a"), OVERDUE + 1);
+    add_expired_leases(&mut world, 23);
+    let (answer, tries) = retry_until_decided(&mut world, &lease("a"), OVERDUE + 1);
     assert!(matches!(answer, Answer::Granted(_)), "{answer:?}");
     assert_eq!(tries, 5, "each entry ends five of them");
 }
@@ -59,17 +63,17 @@ fn a_crowd_that_ended_goes_in_pieces_and_then_the_lock_is_free() {
 fn a_waiter_is_queued_at_once_and_served_when_the_last_expired_holder_is_removed() {
     let mut world = world();
     let session = world.session(600_000, "");
-    crowd(&mut world, 23);
+    add_expired_leases(&mut world, 23);
     let waits = acquire("a", Exclusive, Lifetime::Session, 60_000);
-    let (answer, events) = world.told(numbered(session, 1, 0), waits);
+    let (answer, events) = world.execute_with_events(numbered(session, 1, 0), waits);
     assert!(
         matches!(answer, Answer::Queued { position: 1, .. }),
         "{answer:?}"
     );
-    assert_eq!(lost(&events), OVERDUE + 1);
+    assert_eq!(count_lost(&events), OVERDUE + 1);
     let mut ended = Vec::new();
     while ended.is_empty() {
-        ended = ends(&world.batch(&[]));
+        ended = ended_tickets(&world.batch(&[]));
     }
     assert!(matches!(*ended, [(_, Answer::Granted(_))]), "{ended:?}");
     assert_eq!(world.inspect("a").holders.len(), 1);
@@ -78,8 +82,9 @@ fn a_waiter_is_queued_at_once_and_served_when_the_last_expired_holder_is_removed
 #[test]
 fn a_claim_that_fits_beside_expired_holders_is_granted_at_once() {
     let mut world = world();
-    crowd(&mut world, 23);
-    let (answer, _) = world.told(RetryIdentity::None, acquire("a", Shared, LEASE, 0));
+    add_expired_leases(&mut world, 23);
+    let (answer, _) =
+        world.execute_with_events(RetryIdentity::None, acquire("a", Shared, LEASE, 0));
     assert!(matches!(answer, Answer::Granted(_)), "{answer:?}");
 }
 
@@ -117,21 +122,21 @@ fn a_queue_of_expired_claims_is_removed_in_pieces() {
             world.queued(key(id), acquire("a", Shared, LEASE, 10_000));
         }
         if is_offered {
-            world.told(RetryIdentity::None, release("a", fence.fence));
-            while world.machine.is_behind() {
+            world.execute_with_events(RetryIdentity::None, release("a", fence.fence));
+            while world.machine.has_expiry_backlog() {
                 world.batch(&[]);
             }
         }
         world.ms += 10_000;
         if !is_offered {
-            world.told(RetryIdentity::None, release("a", fence.fence));
+            world.execute_with_events(RetryIdentity::None, release("a", fence.fence));
         }
         let operation = lease("a");
         let mut tries = 0;
         loop {
             tries += 1;
-            let (answer, events) = world.told(key(1), operation.clone());
-            assert!(ends(&events).len() <= OVERDUE + 2, "{events:?}");
+            let (answer, events) = world.execute_with_events(key(1), operation.clone());
+            assert!(ended_tickets(&events).len() <= OVERDUE + 2, "{events:?}");
             if answer != Answer::Refused(Refusal::Outdated) {
                 assert!(matches!(answer, Answer::Granted(_)), "{answer:?}");
                 break;
@@ -146,8 +151,8 @@ fn a_queue_of_expired_claims_is_removed_in_pieces() {
 #[test]
 fn at_the_first_level_one_command_ends_them_all() {
     let mut world = world_at(Level::FIRST);
-    crowd(&mut world, 23);
-    let (answer, events) = world.told(RetryIdentity::None, lease("a"));
+    add_expired_leases(&mut world, 23);
+    let (answer, events) = world.execute_with_events(RetryIdentity::None, lease("a"));
     assert!(matches!(answer, Answer::Granted(_)), "{answer:?}");
-    assert_eq!(lost(&events), 23);
+    assert_eq!(count_lost(&events), 23);
 }

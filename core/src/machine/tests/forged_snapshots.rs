@@ -23,20 +23,20 @@ fn pick<T: Clone>(table: &Table<T>, draw: usize) -> Option<Ref<T>> {
 }
 
 /// The two records that a change selects.
-fn two<T: Clone>(table: &Table<T>, (_, a, b): Change) -> Option<(Ref<T>, Ref<T>)> {
+fn pick_two<T: Clone>(table: &Table<T>, (_, a, b): Change) -> Option<(Ref<T>, Ref<T>)> {
     Some((pick(table, a)?, pick(table, b)?))
 }
 
 /// Makes a record wrong, mostly by copying a field of another one.
-fn lie(machine: &mut Machine, change: Change) -> Option<()> {
+fn corrupt_record(machine: &mut Machine, change: Change) -> Option<()> {
     let (kind, _, draw) = change;
     match kind % 6 {
-        0 => lie_of_locks(machine, change),
-        1 => lie_of_grants(machine, change),
-        2 => lie_of_holds(machine, change),
-        3 => lie_of_sessions(machine, change),
+        0 => corrupt_lock(machine, change),
+        1 => corrupt_grant(machine, change),
+        2 => corrupt_hold(machine, change),
+        3 => corrupt_session(machine, change),
         4 => {
-            let (at, from) = two(KeyedRequest::table(machine), change)?;
+            let (at, from) = pick_two(KeyedRequest::table(machine), change)?;
             let other = KeyedRequest::table(machine).at(from).clone();
             let request = KeyedRequest::table_mut(machine).at_mut(at);
             match draw % 4 {
@@ -47,12 +47,12 @@ fn lie(machine: &mut Machine, change: Change) -> Option<()> {
             }
             Some(())
         }
-        _ => lie_of_tickets(machine, change),
+        _ => corrupt_ticket(machine, change),
     }
 }
 
-fn lie_of_locks(machine: &mut Machine, change: Change) -> Option<()> {
-    let (at, from) = two(Lock::table(machine), change)?;
+fn corrupt_lock(machine: &mut Machine, change: Change) -> Option<()> {
+    let (at, from) = pick_two(Lock::table(machine), change)?;
     let other = Lock::table(machine).at(from).clone();
     let lock = Lock::table_mut(machine).at_mut(at);
     match change.2 % 4 {
@@ -64,8 +64,8 @@ fn lie_of_locks(machine: &mut Machine, change: Change) -> Option<()> {
     Some(())
 }
 
-fn lie_of_grants(machine: &mut Machine, change: Change) -> Option<()> {
-    let (at, from) = two(Grant::table(machine), change)?;
+fn corrupt_grant(machine: &mut Machine, change: Change) -> Option<()> {
+    let (at, from) = pick_two(Grant::table(machine), change)?;
     let other = Grant::table(machine).at(from).clone();
     let grant = Grant::table_mut(machine).at_mut(at);
     match change.2 % 7 {
@@ -86,8 +86,8 @@ fn lie_of_grants(machine: &mut Machine, change: Change) -> Option<()> {
     Some(())
 }
 
-fn lie_of_holds(machine: &mut Machine, change: Change) -> Option<()> {
-    let (at, from) = two(Hold::table(machine), change)?;
+fn corrupt_hold(machine: &mut Machine, change: Change) -> Option<()> {
+    let (at, from) = pick_two(Hold::table(machine), change)?;
     let other = Hold::table(machine).at(from).clone();
     let hold = Hold::table_mut(machine).at_mut(at);
     match change.2 % 4 {
@@ -99,8 +99,8 @@ fn lie_of_holds(machine: &mut Machine, change: Change) -> Option<()> {
     Some(())
 }
 
-fn lie_of_sessions(machine: &mut Machine, change: Change) -> Option<()> {
-    let (at, from) = two(Session::table(machine), change)?;
+fn corrupt_session(machine: &mut Machine, change: Change) -> Option<()> {
+    let (at, from) = pick_two(Session::table(machine), change)?;
     let other = Session::table(machine).at(from).clone();
     let session = Session::table_mut(machine).at_mut(at);
     match change.2 % 7 {
@@ -120,8 +120,8 @@ fn lie_of_sessions(machine: &mut Machine, change: Change) -> Option<()> {
     Some(())
 }
 
-fn lie_of_tickets(machine: &mut Machine, change: Change) -> Option<()> {
-    let (at, from) = two(QueueEntry::table(machine), change)?;
+fn corrupt_ticket(machine: &mut Machine, change: Change) -> Option<()> {
+    let (at, from) = pick_two(QueueEntry::table(machine), change)?;
     let other = QueueEntry::table(machine).at(from).clone();
     let place = QueueEntry::table_mut(machine).at_mut(at);
     let ticket = place.ticket;
@@ -152,7 +152,7 @@ fn lie_of_tickets(machine: &mut Machine, change: Change) -> Option<()> {
 }
 
 proptest! {
-    #![proptest_config(crate::base::test_cases::cases(150))]
+    #![proptest_config(crate::base::test_cases::config_with_cases(150))]
 
     #[test]
     fn what_is_believed_is_sound(
@@ -165,9 +165,9 @@ proptest! {
             load.step(*time, choices);
         }
         for change in changes {
-            lie(&mut load.machine, change);
+            corrupt_record(&mut load.machine, change);
         }
-        let forged = WrittenSnapshot::of(&mut load.machine);
+        let forged = WrittenSnapshot::from_machine(&mut load.machine);
         if let Ok(machine) = forged.restored(limits, 7) {
             prop_assert_eq!(machine.audit(), Ok(()));
         }
@@ -186,11 +186,11 @@ fn a_name_is_that_of_one_record() {
         world.granted(numbered(session, 1, 0), held);
         world.queued(RetryIdentity::None, acquire(name, Exclusive, LEASE, 60_000));
     }
-    let written = WrittenSnapshot::of(&mut world.machine);
+    let written = WrittenSnapshot::from_machine(&mut world.machine);
     let refused = |kind, draw| {
         let mut machine = written.restored(Limits::default(), 1).unwrap();
-        lie(&mut machine, (kind, 1, draw)).unwrap();
-        let error = WrittenSnapshot::of(&mut machine).restored(Limits::default(), 1);
+        corrupt_record(&mut machine, (kind, 1, draw)).unwrap();
+        let error = WrittenSnapshot::from_machine(&mut machine).restored(Limits::default(), 1);
         std::format!("{}", error.unwrap_err())
     };
     // Record 1 gets the name of record 0. The second number selects the field, and record 0.

@@ -32,16 +32,16 @@ fn times(taken: u64, now: u64) -> RestoreTimes {
 /// The successor of `machine`, as its first server reads it from its disk.
 fn successor(machine: Machine, times: RestoreTimes) -> Machine {
     let limits = machine.limits;
-    let mut successor = machine.succeeded_by(&genesis(2), times).unwrap();
+    let mut successor = machine.into_restored_cluster(&genesis(2), times).unwrap();
     assert_eq!(successor.audit(), Ok(()));
-    WrittenSnapshot::of(&mut successor)
+    WrittenSnapshot::from_machine(&mut successor)
         .restored(limits, 1)
         .unwrap()
 }
 
 /// A new cluster from a backup of `old`, after the first entry of its leader.
 fn restored(old: &mut World, times: RestoreTimes) -> World {
-    let backup = WrittenSnapshot::of(&mut old.machine).restored(Limits::default(), 1);
+    let backup = WrittenSnapshot::from_machine(&mut old.machine).restored(Limits::default(), 1);
     let mut new = World::new();
     (new.machine, new.ms) = (successor(backup.unwrap(), times), old.ms);
     new.start(Fence::new(1));
@@ -50,7 +50,7 @@ fn restored(old: &mut World, times: RestoreTimes) -> World {
 
 /// A cluster whose first fence follows this time of day.
 fn founded_at(seconds: u64) -> World {
-    let mut world = World::unled(Limits::default());
+    let mut world = World::without_leader(Limits::default());
     world.start(Fence::new(seconds << 20));
     world
 }
@@ -77,10 +77,10 @@ fn leases_and_static_locks_stay_and_sessions_and_waiting_claims_end() {
     assert_eq!(new.inspect("mine").holders, []);
     let gone = Answer::Refused(Refusal::SessionGone);
     assert_eq!(
-        new.ask(RetryIdentity::None, Operation::KeepAlive { session }),
+        new.execute(RetryIdentity::None, Operation::KeepAlive { session }),
         gone
     );
-    let renewed = new.ask(RetryIdentity::None, renew("leased", leased.fence, None));
+    let renewed = new.execute(RetryIdentity::None, renew("leased", leased.fence, None));
     assert!(matches!(renewed, Answer::Renewed { .. }), "{renewed:?}");
 }
 
@@ -102,7 +102,7 @@ fn fences_and_sessions_lie_above_those_of_the_old_cluster_and_of_an_earlier_rest
             highest = (fence.max(highest.0), session);
         }
     }
-    assert!(second.machine.fence_floor > first.machine.granted_fence());
+    assert!(second.machine.fence_floor > first.machine.highest_granted_fence());
 }
 
 /// The first server of each cluster has the same number, and numbers its commands alike.
@@ -114,7 +114,7 @@ fn a_claim_that_is_repeated_with_an_old_command_id_leaves_snapshots_readable() {
     let mut new = restored(&mut old, times(FOUNDED, FOUNDED));
     assert_eq!(new.granted(key(1), claim()).fence, fence);
     assert_eq!(new.seq, old.seq);
-    WrittenSnapshot::of(&mut new.machine)
+    WrittenSnapshot::from_machine(&mut new.machine)
         .restored(Limits::default(), 1)
         .unwrap();
 }
@@ -122,26 +122,27 @@ fn a_claim_that_is_repeated_with_an_old_command_id_leaves_snapshots_readable() {
 #[test]
 fn an_older_backup_lies_above_the_restore_of_a_newer_one() {
     let mut old = founded_at(FOUNDED);
-    let older = WrittenSnapshot::of(&mut old.machine).restored(Limits::default(), 1);
+    let older = WrittenSnapshot::from_machine(&mut old.machine).restored(Limits::default(), 1);
     let first = successor(older.unwrap(), times(FOUNDED, FOUNDED + 2 * DAY));
     let second = successor(old.machine, times(FOUNDED + DAY, FOUNDED + 2 * DAY + 1));
-    assert!(second.granted_fence() > first.granted_fence());
+    assert!(second.highest_granted_fence() > first.highest_granted_fence());
     assert!(second.applied() > first.applied());
 }
 
 #[test]
 fn a_cluster_that_began_by_a_clock_that_was_ahead_is_outrun() {
     let old = founded_at(FOUNDED + 1000 * DAY);
-    let fence = old.machine.granted_fence().get();
+    let fence = old.machine.highest_granted_fence().get();
     let new = successor(old.machine, times(FOUNDED, FOUNDED + DAY));
-    assert!(new.granted_fence().get() > fence + (DAY << 20));
+    assert!(new.highest_granted_fence().get() > fence + (DAY << 20));
 }
 
 #[test]
 fn a_wrong_clock_is_refused() {
     let refusal = |now| {
         let old = founded_at(FOUNDED).machine;
-        old.succeeded_by(&genesis(2), times(FOUNDED, now)).err()
+        old.into_restored_cluster(&genesis(2), times(FOUNDED, now))
+            .err()
     };
     assert_eq!(refusal(FOUNDED - 1), Some(RestoreClockError::Behind));
     assert_eq!(refusal(FOUNDED), None);
@@ -163,21 +164,21 @@ fn the_new_cluster_has_the_zones_and_its_own_members() {
         (1, Change::Zone { name, quota }),
         (2, Change::Policy(policy)),
     ] {
-        let (slot, expect) = (Slot::new(slot), old.mark().change);
+        let (slot, expect) = (Slot::new(slot), old.version().change);
         old = old
             .apply(slot, ClusterTime::ZERO, "", expect, &change)
             .unwrap();
     }
-    let new = successor(Machine::new().in_cluster(old), times(FOUNDED, FOUNDED));
-    let new = new.shared();
+    let new = successor(Machine::new().with_genesis(old), times(FOUNDED, FOUNDED));
+    let new = new.shared_config();
     assert!(new.zone_named("prod").is_some());
     assert_eq!(
         (new.policy().members_min, &*new.policy().leader_location),
         (0, "au")
     );
     assert_eq!(
-        (new.cluster(), new.beginning()),
-        (genesis(2).cluster(), genesis(2).mark())
+        (new.cluster(), new.genesis_version()),
+        (genesis(2).cluster(), genesis(2).version())
     );
 }
 
@@ -196,14 +197,14 @@ fn a_state_with_every_kind_of_record_has_a_successor() {
 #[test]
 fn the_new_cluster_has_the_limits_and_the_items() {
     let mut old = founded_at(FOUNDED);
-    old.limit("per-repo", "repo", 3);
+    old.set_limit("per-repo", "repo", 3);
     old.push_all(&["a1", "a2", "b1"]);
     let new = restored(&mut old, times(FOUNDED, FOUNDED + DAY)).machine;
     assert_eq!((new.limits_len(), new.items_len()), (1, 3));
 }
 
 proptest! {
-    #![proptest_config(crate::base::test_cases::cases(64))]
+    #![proptest_config(crate::base::test_cases::config_with_cases(64))]
 
     #[test]
     fn every_state_has_a_successor_that_grants_nothing_by_itself(
@@ -213,7 +214,7 @@ proptest! {
         for (time, choices) in &before {
             load.step(*time, choices);
         }
-        let granted = load.machine.granted_fence();
+        let granted = load.machine.highest_granted_fence();
         let new = successor(load.machine, times(FOUNDED, FOUNDED + 1));
         prop_assert_eq!((new.sessions_len(), new.tickets_len()), (0, 0));
         prop_assert!(new.grants.iter().all(|(_, grant)| grant.fence <= granted));

@@ -10,9 +10,9 @@ fn a_second_client_is_refused_and_told_the_holder() {
         (grant.holder, grant.replayed),
         (Bytes::from_static(b"h"), false)
     );
-    let answer = world.ask(RetryIdentity::None, lease("a"));
+    let answer = world.execute(RetryIdentity::None, lease("a"));
     assert_eq!(answer, Answer::Refused(held_by(grant.fence, Exclusive)));
-    let answer = world.ask(RetryIdentity::None, acquire("a", Shared, LEASE, 0));
+    let answer = world.execute(RetryIdentity::None, acquire("a", Shared, LEASE, 0));
     assert_eq!(answer, Answer::Refused(held_by(grant.fence, Exclusive)));
 }
 
@@ -27,7 +27,8 @@ fn many_share_and_keep_the_exclusive_one_out() {
         })
         .collect();
     assert!(fences.is_sorted_by(|a, b| a < b));
-    let Answer::Refused(Refusal::Held { by }) = world.ask(RetryIdentity::None, lease("a")) else {
+    let Answer::Refused(Refusal::Held { by }) = world.execute(RetryIdentity::None, lease("a"))
+    else {
         panic!("held")
     };
     assert_eq!(by.len(), 3, "a few are shown");
@@ -38,7 +39,7 @@ fn many_share_and_keep_the_exclusive_one_out() {
             entered: 0,
         };
         assert_eq!(
-            world.ask(RetryIdentity::None, release("a", *fence)),
+            world.execute(RetryIdentity::None, release("a", *fence)),
             released
         );
     }
@@ -53,7 +54,7 @@ fn fences_rise_also_after_release() {
         let grant = world.granted(RetryIdentity::None, lease("a"));
         assert!(grant.fence > last);
         last = grant.fence;
-        world.ask(RetryIdentity::None, release("a", last));
+        world.execute(RetryIdentity::None, release("a", last));
     }
     assert_eq!(world.machine.locks_len(), 0, "a free lock has no record");
 }
@@ -62,18 +63,21 @@ fn fences_rise_also_after_release() {
 fn a_release_takes_the_right_fence_only() {
     let mut world = World::new();
     let old = world.granted(RetryIdentity::None, lease("a")).fence;
-    world.ask(RetryIdentity::None, release("a", old));
+    world.execute(RetryIdentity::None, release("a", old));
     let new = world.granted(RetryIdentity::None, lease("a")).fence;
     let already = Answer::Released {
         fence: old,
         already: true,
         entered: 0,
     };
-    assert_eq!(world.ask(RetryIdentity::None, release("a", old)), already);
+    assert_eq!(
+        world.execute(RetryIdentity::None, release("a", old)),
+        already
+    );
     assert_eq!(world.inspect("a").holders[0].fence, new);
     let never = Fence::new(new.get() + 1);
     assert_eq!(
-        world.ask(RetryIdentity::None, release("a", never)),
+        world.execute(RetryIdentity::None, release("a", never)),
         Answer::Refused(Refusal::NotHeld)
     );
 }
@@ -86,11 +90,11 @@ fn only_a_lease_is_renewed() {
         acquire("s", Exclusive, Lifetime::Static, 0),
     );
     assert_eq!(fixed.remaining_ms, None);
-    let answer = world.ask(RetryIdentity::None, renew("s", fixed.fence, None));
+    let answer = world.execute(RetryIdentity::None, renew("s", fixed.fence, None));
     assert_eq!(answer, Answer::Refused(Refusal::NotLeased));
-    let answer = world.ask(RetryIdentity::None, renew("a", fixed.fence, None));
+    let answer = world.execute(RetryIdentity::None, renew("a", fixed.fence, None));
     assert_eq!(answer, Answer::Refused(Refusal::NotHeld));
-    world.pass(100_000_000);
+    world.advance(100_000_000);
     assert_eq!(world.inspect("s").holders[0].held_ms, 100_000_000);
 }
 
@@ -105,12 +109,12 @@ fn the_limit_of_locks_is_an_answer() {
     let full = Answer::Refused(Refusal::Quota {
         what: answer::Table::Locks,
     });
-    assert_eq!(world.ask(RetryIdentity::None, lease("c")), full);
+    assert_eq!(world.execute(RetryIdentity::None, lease("c")), full);
     assert_eq!(
-        world.ask(RetryIdentity::None, acquire("a", Exclusive, LEASE, 9)),
+        world.execute(RetryIdentity::None, acquire("a", Exclusive, LEASE, 9)),
         full
     );
-    world.ask(RetryIdentity::None, release("a", fence));
+    world.execute(RetryIdentity::None, release("a", fence));
     world.granted(RetryIdentity::None, lease("c"));
 }
 
@@ -125,7 +129,7 @@ fn the_limit_of_zones_is_an_answer() {
     let full = Answer::Refused(Refusal::Quota {
         what: answer::Table::Zones,
     });
-    assert_eq!(world.ask(RetryIdentity::None, lease("a")), full);
+    assert_eq!(world.execute(RetryIdentity::None, lease("a")), full);
 }
 
 #[test]

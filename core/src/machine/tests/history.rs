@@ -13,7 +13,7 @@ pub(super) struct Follower {
     lost: BTreeMap<(Key, Claim), Mode>,
 }
 
-fn past(machine: &Machine, zone: ZoneId, after: EventId) -> EventPage {
+fn event_page(machine: &Machine, zone: ZoneId, after: EventId) -> EventPage {
     machine.event_page(zone, Some(after), 7, |_| true)
 }
 
@@ -21,9 +21,11 @@ impl Follower {
     /// Reads the new transitions, and compares the claims with the machine's tables.
     pub(super) fn follow(&mut self, machine: &Machine, zone: ZoneId) {
         loop {
-            let past = past(machine, zone, self.upto);
+            let past = event_page(machine, zone, self.upto);
             assert!(!past.is_cut);
-            past.transitions.into_iter().for_each(|one| self.hear(one));
+            past.transitions
+                .into_iter()
+                .for_each(|one| self.on_event(one));
             let is_all = past.upto == EventId::end_of(machine.applied());
             self.upto = past.upto;
             if is_all {
@@ -51,7 +53,7 @@ impl Follower {
         let tickets = machine.tickets.iter().map(|(_, ticket)| ticket);
         for ticket in tickets.filter(|ticket| ticket.zone == zone) {
             let claim = Claim::Ticket(ticket.id);
-            let wanted = machine.wanted_by(ticket);
+            let wanted = machine.wanted_locks(ticket);
             claims.extend(wanted.map(|wanted| (key(wanted.lock), claim)));
         }
         claims.sort();
@@ -60,7 +62,7 @@ impl Follower {
         assert!(self.lost.keys().eq(&lost), "{:?}", self.lost);
     }
 
-    fn hear(&mut self, one: LockEvent) {
+    fn on_event(&mut self, one: LockEvent) {
         assert!(one.moment > self.upto);
         let (name, what) = ((one.key, one.claim), one.what);
         let is_news = match what {
@@ -84,7 +86,7 @@ impl Follower {
     }
 }
 
-fn last_of(world: &World, name: &str) -> Vec<LockEvent> {
+fn last_events_of(world: &World, name: &str) -> Vec<LockEvent> {
     let (name, zone) = (path(name), ZoneId::new(world.zone));
     let past = world
         .machine
@@ -92,7 +94,7 @@ fn last_of(world: &World, name: &str) -> Vec<LockEvent> {
     past.transitions
 }
 
-fn whats(transitions: &[LockEvent]) -> Vec<LockEventKind> {
+fn event_kinds(transitions: &[LockEvent]) -> Vec<LockEventKind> {
     transitions.iter().map(|one| one.what).collect()
 }
 
@@ -103,11 +105,11 @@ fn the_history_of_a_lock_names_its_holder_and_the_operator_that_took_it() {
     world.granted(RetryIdentity::None, lease("b"));
     world.ms += 3_000;
     world.principal = "";
-    world.told(RetryIdentity::None, revoke("a", held, 60_000));
-    world.told(RetryIdentity::None, force("a", held));
-    let seen = last_of(&world, "a");
+    world.execute_with_events(RetryIdentity::None, revoke("a", held, 60_000));
+    world.execute_with_events(RetryIdentity::None, force("a", held));
+    let seen = last_events_of(&world, "a");
     assert_eq!(
-        whats(&seen),
+        event_kinds(&seen),
         [
             LockEventKind::Granted,
             LockEventKind::Revoked,
@@ -126,19 +128,19 @@ fn the_history_of_a_lock_names_its_holder_and_the_operator_that_took_it() {
 fn each_way_in_which_a_grant_ends_has_its_name() {
     let mut world = World::new();
     let held = world.granted(RetryIdentity::None, lease("a")).fence;
-    world.ask(RetryIdentity::None, release("a", held));
-    world.granted(RetryIdentity::None, delayed(2_000, lease("a")));
+    world.execute(RetryIdentity::None, release("a", held));
+    world.granted(RetryIdentity::None, with_lock_delay(2_000, lease("a")));
     let session = world.session(60_000, "");
     let waits = acquire("a", Exclusive, Lifetime::Session, 30_000);
     world.queued(numbered(session, 1, 0), waits);
-    world.pass(10_000);
-    world.pass(2_000);
-    world.told(RetryIdentity::None, Operation::CloseSession { session });
+    world.advance(10_000);
+    world.advance(2_000);
+    world.execute_with_events(RetryIdentity::None, Operation::CloseSession { session });
     use LockEventKind::{Expired, Freed, Granted, Left, Released, Waits};
     let wanted = [
         Granted, Released, Granted, Waits, Expired, Freed, Left, Granted, Released,
     ];
-    assert_eq!(whats(&last_of(&world, "a")), wanted);
+    assert_eq!(event_kinds(&last_events_of(&world, "a")), wanted);
 }
 
 #[test]
@@ -151,12 +153,12 @@ fn each_lock_of_a_killed_session_names_the_operator() {
     }
     world.principal = "";
     let cause = cause();
-    world.told(RetryIdentity::None, kill(session));
-    world.pass(1);
+    world.execute_with_events(RetryIdentity::None, kill(session));
+    world.advance(1);
     for name in ["a", "b"] {
-        let seen = last_of(&world, name);
+        let seen = last_events_of(&world, name);
         assert_eq!(
-            whats(&seen),
+            event_kinds(&seen),
             [LockEventKind::Granted, LockEventKind::Killed]
         );
         assert_eq!(seen[1].cause.as_ref(), Some(&cause));
@@ -173,7 +175,7 @@ fn a_waiter_is_told_the_claims_before_it_and_the_expected_wait() {
     };
     for _ in 0..3 {
         let fence = held(&mut world, 4_000);
-        world.ask(RetryIdentity::None, release("a", fence));
+        world.execute(RetryIdentity::None, release("a", fence));
     }
     let fence = held(&mut world, 1_000);
     let wait = |priority| {
@@ -195,7 +197,7 @@ fn a_waiter_is_told_the_claims_before_it_and_the_expected_wait() {
     assert_eq!((seen.position, ahead), (3, vec![urgent, first]));
     // Each earlier holder had the lock for 4 s. The present one has had it for 1 s.
     assert_eq!(seen.eta_ms, Some(11_000));
-    world.told(RetryIdentity::None, release("a", fence));
+    world.execute_with_events(RetryIdentity::None, release("a", fence));
     assert_eq!(
         place(&world, last).unwrap().position,
         3,
@@ -213,14 +215,14 @@ fn what_has_no_room_is_forgotten_and_that_is_told() {
     let begun = EventId::end_of(world.machine.applied());
     for _ in 0..3 {
         let held = world.granted(RetryIdentity::None, lease("a")).fence;
-        world.ask(RetryIdentity::None, release("a", held));
+        world.execute(RetryIdentity::None, release("a", held));
     }
     let zone = ZoneId::new(0);
-    let seen = past(&world.machine, zone, begun);
+    let seen = event_page(&world.machine, zone, begun);
     assert!(seen.is_cut);
     assert_eq!(seen.transitions.len(), 4);
     let last = seen.transitions[3].moment;
-    let rest = past(&world.machine, zone, seen.transitions[1].moment);
+    let rest = event_page(&world.machine, zone, seen.transitions[1].moment);
     assert!(!rest.is_cut);
     assert_eq!(rest.transitions, seen.transitions[2..]);
     assert_eq!(rest.upto, EventId::end_of(last.slot));
@@ -233,7 +235,7 @@ fn what_has_no_room_is_forgotten_and_that_is_told() {
     // Another zone has a history of its own.
     world.zone = 1;
     world.granted(RetryIdentity::None, lease("a"));
-    assert_eq!(last_of(&world, "a").len(), 1);
+    assert_eq!(last_events_of(&world, "a").len(), 1);
 }
 
 /// A server that started from a snapshot reports that it does not know what happened before.
@@ -241,17 +243,17 @@ fn what_has_no_room_is_forgotten_and_that_is_told() {
 fn a_restored_server_knows_what_came_after() {
     let mut world = World::new();
     let held = world.granted(RetryIdentity::None, lease("a")).fence;
-    let written = snapshots::WrittenSnapshot::of(&mut world.machine);
+    let written = snapshots::WrittenSnapshot::from_machine(&mut world.machine);
     let upto = EventId::end_of(world.machine.applied());
     world.machine = written.restored(Limits::default(), 1).unwrap();
     let zone = ZoneId::new(0);
-    let asked = |world: &World, after| past(&world.machine, zone, after);
+    let asked = |world: &World, after| event_page(&world.machine, zone, after);
     assert!(asked(&world, EventId::default()).is_cut);
     assert!(!asked(&world, upto).is_cut);
-    world.ask(RetryIdentity::None, release("a", held));
+    world.execute(RetryIdentity::None, release("a", held));
     let past = asked(&world, upto);
     assert_eq!(
-        (whats(&past.transitions), past.is_cut),
+        (event_kinds(&past.transitions), past.is_cut),
         (vec![LockEventKind::Released], false)
     );
     assert!(asked(&world, EventId::default()).is_cut);
@@ -278,9 +280,9 @@ fn long_keys_take_no_more_room_than_short_ones() {
             fence: world.granted(RetryIdentity::None, take.clone()).fence,
             all: false,
         };
-        world.ask(RetryIdentity::None, give);
+        world.execute(RetryIdentity::None, give);
     }
     let history = world.machine.history(ZoneId::new(0)).unwrap();
-    let kept = history.after(begun).count();
+    let kept = history.events_after(begun).count();
     assert!((most - a_page..=most).contains(&kept), "{kept} of {most}");
 }

@@ -1,7 +1,7 @@
 //! An operator ends a client's session.
 
 use super::*;
-use crate::base::limits::KILLED_TOLD_MAX;
+use crate::base::limits::KILLED_SESSIONS_MAX;
 use alloc::vec;
 
 fn killed(session: SessionId, remaining_ms: u64) -> Answer {
@@ -12,7 +12,7 @@ fn killed(session: SessionId, remaining_ms: u64) -> Answer {
     }
 }
 
-fn by_operator() -> Answer {
+fn refused_as_killed() -> Answer {
     Answer::Refused(Refusal::SessionKilled)
 }
 
@@ -28,7 +28,7 @@ fn all_that_it_had_goes_to_the_next_at_once_and_its_client_is_told_why() {
     let (next, _) = world.queued(key(1), acquire("a", Exclusive, LEASE, 60_000));
     world.ms += 4_000;
     world.principal = "";
-    let (answer, events) = world.told(key(2), kill(session));
+    let (answer, events) = world.execute_with_events(key(2), kill(session));
     assert_eq!(answer, killed(session, 56_000));
     let lost = Event::Lost {
         zone: ZoneId::new(0),
@@ -39,7 +39,7 @@ fn all_that_it_had_goes_to_the_next_at_once_and_its_client_is_told_why() {
     };
     let ended = Event::Ended {
         ticket,
-        answer: by_operator(),
+        answer: refused_as_killed(),
     };
     let cause = cause();
     let expected = [
@@ -56,12 +56,15 @@ fn all_that_it_had_goes_to_the_next_at_once_and_its_client_is_told_why() {
         (RetryIdentity::None, Operation::CloseSession { session }),
         (numbered(session, 3, 0), lease("c")),
     ] {
-        assert_eq!(world.ask(client, operation), by_operator());
+        assert_eq!(world.execute(client, operation), refused_as_killed());
     }
     let gone = Answer::Refused(Refusal::NoSuchSession);
-    assert_eq!(world.ask(RetryIdentity::None, kill(session)), gone);
+    assert_eq!(world.execute(RetryIdentity::None, kill(session)), gone);
     // A retry gets the same answer and changes nothing.
-    assert_eq!(world.ask(key(2), kill(session)), killed(session, 56_000));
+    assert_eq!(
+        world.execute(key(2), kill(session)),
+        killed(session, 56_000)
+    );
 }
 
 #[test]
@@ -75,13 +78,13 @@ fn what_one_entry_has_no_room_for_is_dead_and_goes_with_the_next() {
         let held = acquire(name, Exclusive, Lifetime::Session, 0);
         world.granted(numbered(session, seq, 0), held);
     }
-    let (_, events) = world.told(RetryIdentity::None, kill(session));
+    let (_, events) = world.execute_with_events(RetryIdentity::None, kill(session));
     assert_eq!(events.len(), 2, "the session, and what there is room for");
     assert_eq!(world.machine.grants_len(), 2);
     for name in ["a", "b", "c"] {
         assert!(world.inspect(name).holders.is_empty());
     }
-    let (answer, events) = world.told(RetryIdentity::None, lease("c"));
+    let (answer, events) = world.execute_with_events(RetryIdentity::None, lease("c"));
     assert!(matches!(answer, Answer::Granted(_)), "{answer:?}");
     let is_lost = |event: &Event| {
         matches!(
@@ -96,7 +99,7 @@ fn what_one_entry_has_no_room_for_is_dead_and_goes_with_the_next() {
         events.iter().all(is_lost) && events.len() == 2,
         "{events:?}"
     );
-    world.ask(RetryIdentity::None, lease("d"));
+    world.execute(RetryIdentity::None, lease("d"));
     assert_eq!(world.machine.sessions_len(), 0);
 }
 
@@ -105,10 +108,10 @@ fn a_session_that_is_over_or_never_was_is_not_killed() {
     let mut world = World::new();
     let session = world.session(1_000, "host-7");
     world.ms += 1_000;
-    let (answer, _) = world.told(RetryIdentity::None, kill(session));
+    let (answer, _) = world.execute_with_events(RetryIdentity::None, kill(session));
     assert_eq!(answer, Answer::Refused(Refusal::NoSuchSession));
     let never = SessionId::new(7);
-    let answer = world.ask(RetryIdentity::None, kill(never));
+    let answer = world.execute(RetryIdentity::None, kill(never));
     assert_eq!(answer, Answer::Refused(Refusal::NoSuchSession));
 }
 
@@ -116,7 +119,7 @@ fn a_session_that_is_over_or_never_was_is_not_killed() {
 fn one_may_end_its_own() {
     let mut world = World::new();
     let session = world.session(60_000, "host-7");
-    let (answer, _) = world.told(numbered(session, 1, 0), kill(session));
+    let (answer, _) = world.execute_with_events(numbered(session, 1, 0), kill(session));
     assert_eq!(answer, killed(session, 60_000));
     assert_eq!(world.machine.sessions_len(), 0);
 }
@@ -125,12 +128,12 @@ fn one_may_end_its_own() {
 fn only_the_last_few_killed_sessions_name_their_operator() {
     let mut world = World::new();
     let mut sessions = Vec::new();
-    for _ in 0..=KILLED_TOLD_MAX {
+    for _ in 0..=KILLED_SESSIONS_MAX {
         let session = world.session(60_000, "host-7");
-        world.told(RetryIdentity::None, kill(session));
+        world.execute_with_events(RetryIdentity::None, kill(session));
         sessions.push(session);
     }
-    let mut told = |session| world.ask(RetryIdentity::None, Operation::KeepAlive { session });
+    let mut told = |session| world.execute(RetryIdentity::None, Operation::KeepAlive { session });
     assert_eq!(told(sessions[0]), Answer::Refused(Refusal::SessionGone));
-    assert_eq!(told(sessions[1]), by_operator());
+    assert_eq!(told(sessions[1]), refused_as_killed());
 }

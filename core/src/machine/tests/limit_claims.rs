@@ -44,7 +44,7 @@ fn waiting_job(text: &str) -> Operation {
     Operation::Acquire(claim_of(text, 1, &[], 60_000))
 }
 
-pub(super) fn give_back(grant: &Granted) -> Operation {
+pub(super) fn release_grant(grant: &Granted) -> Operation {
     let (key, fence, all) = (grant.key().clone(), grant.fence, false);
     Operation::Release { key, fence, all }
 }
@@ -58,13 +58,13 @@ pub(super) fn offers(events: &[Event]) -> Vec<TicketId> {
 }
 
 impl World {
-    pub(super) fn limit(&mut self, name: &str, group: &str, max: u32) {
-        let answer = self.ask(RetryIdentity::None, set(name, group, Some(max)));
+    pub(super) fn set_limit(&mut self, name: &str, group: &str, max: u32) {
+        let answer = self.execute(RetryIdentity::None, set(name, group, Some(max)));
         assert!(matches!(answer, Answer::LimitSet { .. }), "{answer:?}");
     }
 
     pub(super) fn refusal_of(&mut self, operation: Operation) -> Refusal {
-        match self.ask(RetryIdentity::None, operation) {
+        match self.execute(RetryIdentity::None, operation) {
             Answer::Refused(refusal) => refusal,
             other => panic!("{other:?}"),
         }
@@ -79,7 +79,7 @@ impl World {
 
     pub(super) fn confirmed(&mut self, ticket: TicketId) -> Granted {
         match self
-            .told(RetryIdentity::None, Operation::Confirm { ticket })
+            .execute_with_events(RetryIdentity::None, Operation::Confirm { ticket })
             .0
         {
             Answer::Granted(grant) => grant,
@@ -90,18 +90,18 @@ impl World {
     /// Continues with a machine that was restored from a snapshot of this one.
     pub(super) fn restart(&mut self) {
         let (limits, before) = (self.machine.limits, self.machine.state_hash());
-        self.machine = WrittenSnapshot::of(&mut self.machine)
+        self.machine = WrittenSnapshot::from_machine(&mut self.machine)
             .restored(limits, 7)
             .unwrap();
         assert_eq!(self.machine.state_hash(), before);
         assert_eq!(self.machine.audit(), Ok(()));
     }
 
-    fn limit_seen(&self, name: &str) -> LimitView {
+    fn limit_view(&self, name: &str) -> LimitView {
         let limit = self.machine.rules.get(ZoneId::new(0), name).unwrap();
         let views = alloc::vec![LimitView::unused(limit)];
         let mut count = limit::LimitUsageScan::new(ZoneId::new(0), views, Some(name));
-        ReadBudget::unlimited(|budget| count.resume(&self.machine, budget)).remove(0)
+        ReadBudget::run_to_completion(|budget| count.resume(&self.machine, budget)).remove(0)
     }
 }
 
@@ -111,7 +111,7 @@ const API: &str = r#"repo="api""#;
 #[test]
 fn a_limit_counts_each_value_separately_and_says_what_stops_a_claim() {
     let mut world = World::new();
-    world.limit("per-repo", "repo", 2);
+    world.set_limit("per-repo", "repo", 2);
     let first = world.granted(RetryIdentity::None, job(r#"repo="web", user="ann""#));
     world.granted(RetryIdentity::None, job(r#"repo="web", user="bob""#));
     world.granted(RetryIdentity::None, job(API));
@@ -121,15 +121,15 @@ fn a_limit_counts_each_value_separately_and_says_what_stops_a_claim() {
     assert_eq!(refusal.to_string(), text);
     assert_eq!(refusal.into_holders().len(), 2);
     assert_eq!(first.parts.count(), 1, "a client learns of no counter");
-    world.ask(RetryIdentity::None, give_back(&first));
+    world.execute(RetryIdentity::None, release_grant(&first));
     world.granted(RetryIdentity::None, job(WEB));
 }
 
 #[test]
 fn a_claim_takes_all_of_its_limits_and_locks_or_nothing() {
     let mut world = World::new();
-    world.limit("rule1", "key1, key2", 3);
-    world.limit("rule2", r#""other key""#, 1);
+    world.set_limit("rule1", "key1, key2", 3);
+    world.set_limit("rule2", r#""other key""#, 1);
     let both = r#"key1="string1", key2="string2", "other key"="string3""#;
     world.granted(RetryIdentity::None, job(r#""other key"="string3""#));
     assert_eq!(world.stopped_by(job(both)).limit(), "rule2");
@@ -137,13 +137,13 @@ fn a_claim_takes_all_of_its_limits_and_locks_or_nothing() {
     let with_lock = claim_of(r#"key1="string1", key2="string2""#, 1, &["db"], 0);
     let refusal = world.refusal_of(Operation::Acquire(with_lock));
     assert!(matches!(refusal, Refusal::Held { by } if by.len() == 1));
-    assert_eq!(world.limit_seen("rule1").used, 0);
+    assert_eq!(world.limit_view("rule1").used, 0);
 }
 
 #[test]
 fn several_permits_fit_as_a_whole() {
     let mut world = World::new();
-    world.limit("cores", "repo", 5);
+    world.set_limit("cores", "repo", 5);
     let cores = |n, wait_ms| Operation::Acquire(claim_of(WEB, n, &[], wait_ms));
     world.granted(RetryIdentity::None, cores(3, 0));
     assert_eq!(world.stopped_by(cores(3, 0)).used, 3);
@@ -159,7 +159,7 @@ fn several_permits_fit_as_a_whole() {
 #[test]
 fn an_unused_limit_says_that_a_claim_asks_for_too_many_permits() {
     let mut world = World::new();
-    world.limit("cores", "repo", 5);
+    world.set_limit("cores", "repo", 5);
     let refusal = world.refusal_of(Operation::Acquire(claim_of(WEB, 6, &[], 1000)));
     let text = r#"limit cores allows 5 at once for {repo="web"}; the claim asks for more permits"#;
     assert_eq!(refusal.to_string(), text);
@@ -186,31 +186,36 @@ fn a_waiting_claim_follows_a_resize_of_its_lock() {
     };
     world.granted(RetryIdentity::None, claim(3));
     let [small, large] = [1, 3].map(|n| world.queued(RetryIdentity::None, claim(n)).0);
-    assert_eq!(world.told(RetryIdentity::None, resize(2)).1, []);
     assert_eq!(
-        offers(&world.told(RetryIdentity::None, resize(4)).1),
+        world.execute_with_events(RetryIdentity::None, resize(2)).1,
+        []
+    );
+    assert_eq!(
+        offers(&world.execute_with_events(RetryIdentity::None, resize(4)).1),
         [small]
     );
     world.confirmed(small);
     world.restart();
     let refused = Answer::Refused(Refusal::HasCapacity { capacity: 2 });
-    let (_, events) = world.told(RetryIdentity::None, resize(2));
-    assert_eq!(ends(&events), [(large, refused)]);
+    let (_, events) = world.execute_with_events(RetryIdentity::None, resize(2));
+    assert_eq!(ended_tickets(&events), [(large, refused)]);
 }
 
 #[test]
 fn all_matching_overrides_count_instead_of_their_limit() {
     let mut world = World::new();
-    world.limit("per-repo", "repo", 1);
-    world.limit("per-repo/web", WEB, 3);
-    world.limit("per-repo/ann", r#"user="ann""#, 2);
+    world.set_limit("per-repo", "repo", 1);
+    world.set_limit("per-repo/web", WEB, 3);
+    world.set_limit("per-repo/ann", r#"user="ann""#, 2);
     let anns = r#"repo="web", user="ann""#;
     world.granted(RetryIdentity::None, job(anns));
     world.granted(RetryIdentity::None, job(anns));
     assert_eq!(world.stopped_by(job(anns)).limit(), "per-repo/ann");
     world.granted(RetryIdentity::None, job(WEB));
     assert_eq!(world.stopped_by(job(WEB)).limit(), "per-repo/web");
-    let rows = world.machine.limits_of(ZoneId::new(0), &pairs(anns));
+    let rows = world
+        .machine
+        .applicable_limit_views(ZoneId::new(0), &pairs(anns));
     let rows = rows.unwrap().into_iter();
     let rows: Vec<_> = rows
         .map(|it| format!("{} {} {}", it.name, it.is_replaced, it.holders.len()))
@@ -221,7 +226,7 @@ fn all_matching_overrides_count_instead_of_their_limit() {
         "per-repo/web false 3",
     ];
     assert_eq!(rows, expected);
-    let removed = world.ask(RetryIdentity::None, remove("per-repo"));
+    let removed = world.execute(RetryIdentity::None, remove("per-repo"));
     assert_eq!(removed, Answer::LimitRemoved { overrides: 2 });
     world.granted(RetryIdentity::None, job(WEB));
 }
@@ -229,8 +234,8 @@ fn all_matching_overrides_count_instead_of_their_limit() {
 #[test]
 fn names_and_groups_are_unique_in_a_zone() {
     let mut world = World::new();
-    world.limit("builds", r#"user, kind="build""#, 1);
-    let again = world.ask(
+    world.set_limit("builds", r#"user, kind="build""#, 1);
+    let again = world.execute(
         RetryIdentity::None,
         set("builds", r#"kind="build",user"#, None),
     );
@@ -253,14 +258,14 @@ fn names_and_groups_are_unique_in_a_zone() {
         assert_eq!(world.refusal_of(operation), refusal);
     }
     world.zone = 1;
-    world.limit("other", r#"kind="build", user"#, 1);
+    world.set_limit("other", r#"kind="build", user"#, 1);
 }
 
 #[test]
 fn a_claim_that_waits_for_one_limit_holds_back_no_claim_elsewhere() {
     let mut world = World::new();
-    world.limit("all", r#"kind="build""#, 2);
-    world.limit("per-repo", "repo", 1);
+    world.set_limit("all", r#"kind="build""#, 2);
+    world.set_limit("per-repo", "repo", 1);
     let [web, api] = [WEB, API].map(|repo| format!(r#"kind="build", {repo}"#));
     let running = world.granted(RetryIdentity::None, job(&web));
     let with_lock = Operation::Acquire(claim_of(&web, 1, &["db"], 60_000));
@@ -268,11 +273,16 @@ fn a_claim_that_waits_for_one_limit_holds_back_no_claim_elsewhere() {
     let other = world.granted(RetryIdentity::None, job(&api));
     let db = world.granted(RetryIdentity::None, lease("db"));
     // Its repository has room, but it moves on to wait for the lock.
-    assert_eq!(world.told(RetryIdentity::None, give_back(&running)).1, []);
+    assert_eq!(
+        world
+            .execute_with_events(RetryIdentity::None, release_grant(&running))
+            .1,
+        []
+    );
     assert_eq!(world.inspect("db").waiting, 1);
     world.restart();
-    world.ask(RetryIdentity::None, give_back(&other));
-    let (_, events) = world.told(RetryIdentity::None, give_back(&db));
+    world.execute(RetryIdentity::None, release_grant(&other));
+    let (_, events) = world.execute_with_events(RetryIdentity::None, release_grant(&db));
     assert_eq!(offers(&events), [ticket]);
     world.stopped_by(job(&web)); // the offer reserves its permits
     world.restart();
@@ -284,8 +294,8 @@ fn a_claim_that_waits_for_one_limit_holds_back_no_claim_elsewhere() {
 #[test]
 fn a_claim_keeps_its_age_when_it_moves_to_another_queue() {
     let mut world = World::new();
-    world.limit("per-repo", "repo", 1);
-    world.limit("per-user", "user", 1);
+    world.set_limit("per-repo", "repo", 1);
+    world.set_limit("per-user", "user", 1);
     let repo = world.granted(RetryIdentity::None, job(WEB));
     let user = world.granted(RetryIdentity::None, job(r#"user="ann""#));
     let (older, _) = world.queued(
@@ -294,9 +304,13 @@ fn a_claim_keeps_its_age_when_it_moves_to_another_queue() {
     );
     world.ms += 1;
     world.queued(RetryIdentity::None, waiting_job(r#"user="ann""#));
-    world.ask(RetryIdentity::None, give_back(&repo));
+    world.execute(RetryIdentity::None, release_grant(&repo));
     assert_eq!(
-        offers(&world.told(RetryIdentity::None, give_back(&user)).1),
+        offers(
+            &world
+                .execute_with_events(RetryIdentity::None, release_grant(&user))
+                .1
+        ),
         [older]
     );
 }
@@ -305,31 +319,37 @@ fn a_claim_keeps_its_age_when_it_moves_to_another_queue() {
 fn limits_are_looked_up_at_the_grant() {
     let mut world = World::new();
     let early = world.granted(RetryIdentity::None, job(WEB));
-    world.limit("per-repo", "repo", 2);
+    world.set_limit("per-repo", "repo", 2);
     let running = [(); 2].map(|()| world.granted(RetryIdentity::None, job(WEB)));
-    let seen = world.limit_seen("per-repo");
+    let seen = world.limit_view("per-repo");
     assert_eq!((seen.used, seen.uncounted), (2, Some(1)));
     let (ticket, _) = world.queued(RetryIdentity::None, waiting_job(WEB));
-    world.limit("per-repo", "repo", 1);
-    world.ask(RetryIdentity::None, give_back(&early));
-    world.ask(RetryIdentity::None, give_back(&running[0])); // it does not fit the smaller maximum
-    let (_, events) = world.told(RetryIdentity::None, set("per-repo/web", WEB, Some(1)));
+    world.set_limit("per-repo", "repo", 1);
+    world.execute(RetryIdentity::None, release_grant(&early));
+    world.execute(RetryIdentity::None, release_grant(&running[0])); // it does not fit the smaller maximum
+    let (_, events) =
+        world.execute_with_events(RetryIdentity::None, set("per-repo/web", WEB, Some(1)));
     assert_eq!(offers(&events), [ticket]);
     world.confirmed(ticket);
     let (denied, _) = world.queued(RetryIdentity::None, waiting_job(WEB));
-    let (_, events) = world.told(RetryIdentity::None, set("per-repo/web", WEB, Some(0)));
-    let ended = ends(&events);
+    let (_, events) =
+        world.execute_with_events(RetryIdentity::None, set("per-repo/web", WEB, Some(0)));
+    let ended = ended_tickets(&events);
     assert!(matches!(ended[..], [(id, Answer::Refused(Refusal::Limited { .. }))] if id == denied));
 }
 
 #[test]
 fn a_removed_limit_lets_its_claims_in() {
     let mut world = World::new();
-    world.limit("per-repo", "repo", 1);
+    world.set_limit("per-repo", "repo", 1);
     world.granted(RetryIdentity::None, job(WEB));
     let waiting = [(); 2].map(|()| world.queued(RetryIdentity::None, waiting_job(WEB)).0);
     assert_eq!(
-        offers(&world.told(RetryIdentity::None, remove("per-repo")).1),
+        offers(
+            &world
+                .execute_with_events(RetryIdentity::None, remove("per-repo"))
+                .1
+        ),
         waiting
     );
 }
@@ -337,19 +357,23 @@ fn a_removed_limit_lets_its_claims_in() {
 #[test]
 fn permits_come_back_when_a_lease_or_an_offer_ends() {
     let mut world = World::new();
-    world.limit("per-repo", "repo", 1);
+    world.set_limit("per-repo", "repo", 1);
     world.granted(RetryIdentity::None, job(WEB));
     let (ticket, _) = world.queued(key(1), waiting_job(WEB));
-    assert_eq!(offers(&world.pass(10_000)), [ticket]);
-    assert_eq!(world.pass(OFFER_MS), [Event::PassedOver { ticket }]);
+    assert_eq!(offers(&world.advance(10_000)), [ticket]);
+    assert_eq!(world.advance(OFFER_MS), [Event::PassedOver { ticket }]);
     let other = world.granted(RetryIdentity::None, job(WEB));
     // Its client is back, and has to wait again.
     assert!(matches!(
-        world.ask(key(1), waiting_job(WEB)),
+        world.execute(key(1), waiting_job(WEB)),
         Answer::Queued { .. }
     ));
     assert_eq!(
-        offers(&world.told(RetryIdentity::None, give_back(&other)).1),
+        offers(
+            &world
+                .execute_with_events(RetryIdentity::None, release_grant(&other))
+                .1
+        ),
         [ticket]
     );
 }
@@ -360,12 +384,12 @@ fn an_expired_holder_stops_no_claim_although_the_entry_had_no_room_to_remove_it(
         expiry_batch: 1,
         ..Limits::default()
     });
-    world.limit("per-repo", "repo", 1);
+    world.set_limit("per-repo", "repo", 1);
     world.granted(RetryIdentity::None, lease("first"));
     world.granted(RetryIdentity::None, job(r#"repo="web", user="ann""#));
     world.ms += 10_000;
     assert!(matches!(
-        world.told(RetryIdentity::None, job(WEB)).0,
+        world.execute_with_events(RetryIdentity::None, job(WEB)).0,
         Answer::Granted(_)
     ));
 }
@@ -373,7 +397,7 @@ fn an_expired_holder_stops_no_claim_although_the_entry_had_no_room_to_remove_it(
 #[test]
 fn no_command_gets_around_a_limit() {
     let mut world = World::new();
-    world.limit("per-repo", "repo", 1);
+    world.set_limit("per-repo", "repo", 1);
     let grant = world.granted(RetryIdentity::None, job(WEB));
     let db = world.granted(RetryIdentity::None, lease("db"));
     let counter = pairs(r#"_limit="per-repo", repo="web""#);
@@ -422,11 +446,11 @@ fn limits_have_bounds() {
         ..Limits::default()
     });
     let names: Vec<String> = (0..64).map(|n| format!("n{n}")).collect();
-    names.iter().for_each(|name| world.limit(name, name, 9));
+    names.iter().for_each(|name| world.set_limit(name, name, 9));
     let all = names.join("=1u8, ") + "=1u8";
     world.granted(RetryIdentity::None, job(&all));
     world.restart();
-    world.limit("last", "n1, n2", 9);
+    world.set_limit("last", "n1, n2", 9);
     let quota = |what| Refusal::Quota { what };
     assert_eq!(world.refusal_of(job(&all)), quota(Table::Applying));
     assert_eq!(
@@ -437,12 +461,12 @@ fn limits_have_bounds() {
 
 #[test]
 fn a_cluster_without_limits_and_items_writes_the_same_snapshots_as_before() {
-    let mut world = World::at(Level::IN_TIME, Limits::default());
-    let version = |world: &mut World| WrittenSnapshot::of(&mut world.machine).bytes()[0];
+    let mut world = World::at_level(Level::IN_TIME, Limits::default());
+    let version = |world: &mut World| WrittenSnapshot::from_machine(&mut world.machine).bytes()[0];
     assert_eq!(version(&mut world), 11);
-    world.limit("per-repo", "repo", 1);
+    world.set_limit("per-repo", "repo", 1);
     assert_eq!(version(&mut world), 12);
-    world.ask(RetryIdentity::None, remove("per-repo"));
+    world.execute(RetryIdentity::None, remove("per-repo"));
     assert_eq!(version(&mut world), 11);
 }
 

@@ -17,13 +17,13 @@ fn lost(fence: Fence, mode: Mode, delay_ms: u64) -> Blocker {
     }
 }
 
-fn held(by: Blocker) -> Answer {
+fn refused_as_held(by: Blocker) -> Answer {
     Answer::Refused(Refusal::Held { by: vec![by] })
 }
 
 /// The fences of the grants that waiting claims got.
-fn served(events: &[Event]) -> Vec<Fence> {
-    let ends = ends(events).into_iter();
+fn served_fences(events: &[Event]) -> Vec<Fence> {
+    let ends = ended_tickets(events).into_iter();
     let grants = ends.filter_map(|(_, answer)| match answer {
         Answer::Granted(grant) => Some(grant.fence),
         _ => None,
@@ -32,7 +32,7 @@ fn served(events: &[Event]) -> Vec<Fence> {
 }
 
 /// A session that waits for a lock.
-fn waits(world: &mut World, name: &str) {
+fn add_waiting_session(world: &mut World, name: &str) {
     let session = world.session(600_000, "");
     let waits = acquire(name, Exclusive, Lifetime::Session, 60_000);
     world.queued(numbered(session, 1, 0), waits);
@@ -42,10 +42,10 @@ fn waits(world: &mut World, name: &str) {
 fn a_waiter_waits_through_the_lock_delay() {
     let mut world = World::new();
     let fence = world
-        .granted(RetryIdentity::None, delayed(DELAY_MS, lease("a")))
+        .granted(RetryIdentity::None, with_lock_delay(DELAY_MS, lease("a")))
         .fence;
-    waits(&mut world, "a");
-    let events = world.pass(10_000);
+    add_waiting_session(&mut world, "a");
+    let events = world.advance(10_000);
     assert_eq!(
         events.len(),
         1,
@@ -53,14 +53,17 @@ fn a_waiter_waits_through_the_lock_delay() {
     );
     let by = |left| lost(fence, Exclusive, left);
     assert_eq!(
-        world.ask(RetryIdentity::None, lease("a")),
-        held(by(DELAY_MS))
+        world.execute(RetryIdentity::None, lease("a")),
+        refused_as_held(by(DELAY_MS))
     );
-    assert_eq!(world.pass(DELAY_MS - 1), []);
-    assert_eq!(world.ask(RetryIdentity::None, lease("a")), held(by(1)));
+    assert_eq!(world.advance(DELAY_MS - 1), []);
+    assert_eq!(
+        world.execute(RetryIdentity::None, lease("a")),
+        refused_as_held(by(1))
+    );
     let view = world.inspect("a");
     assert_eq!((view.holders, view.delays), (vec![], vec![by(1)]));
-    assert_eq!(served(&world.pass(1)), [fence.next()]);
+    assert_eq!(served_fences(&world.advance(1)), [fence.next()]);
     assert_eq!(world.inspect("a").delays, []);
 }
 
@@ -68,16 +71,16 @@ fn a_waiter_waits_through_the_lock_delay() {
 fn what_is_given_back_is_free_at_once() {
     let mut world = World::new();
     let fence = world
-        .granted(RetryIdentity::None, delayed(DELAY_MS, lease("a")))
+        .granted(RetryIdentity::None, with_lock_delay(DELAY_MS, lease("a")))
         .fence;
-    waits(&mut world, "a");
-    let (_, events) = world.told(RetryIdentity::None, release("a", fence));
-    assert_eq!(served(&events), [fence.next()]);
+    add_waiting_session(&mut world, "a");
+    let (_, events) = world.execute_with_events(RetryIdentity::None, release("a", fence));
+    assert_eq!(served_fences(&events), [fence.next()]);
 
     let session = world.session(60_000, "");
     let own = acquire("b", Exclusive, Lifetime::Session, 0);
-    world.granted(numbered(session, 1, 0), delayed(DELAY_MS, own));
-    world.told(RetryIdentity::None, Operation::CloseSession { session });
+    world.granted(numbered(session, 1, 0), with_lock_delay(DELAY_MS, own));
+    world.execute_with_events(RetryIdentity::None, Operation::CloseSession { session });
     world.granted(RetryIdentity::None, lease("b"));
 }
 
@@ -88,20 +91,20 @@ fn every_loss_begins_it() {
         let session = world.session(10_000, "");
         let own = acquire(name, Exclusive, Lifetime::Session, 0);
         let fence = world
-            .granted(numbered(session, 1, 0), delayed(DELAY_MS, own))
+            .granted(numbered(session, 1, 0), with_lock_delay(DELAY_MS, own))
             .fence;
         match name {
-            "expired" => drop(world.pass(10_000)),
-            "killed" => drop(world.told(RetryIdentity::None, kill(session))),
-            _ => drop(world.told(RetryIdentity::None, force(name, fence))),
+            "expired" => drop(world.advance(10_000)),
+            "killed" => drop(world.execute_with_events(RetryIdentity::None, kill(session))),
+            _ => drop(world.execute_with_events(RetryIdentity::None, force(name, fence))),
         }
         let by = lost(fence, Exclusive, DELAY_MS);
         assert_eq!(
-            world.ask(RetryIdentity::None, lease(name)),
-            held(by),
+            world.execute(RetryIdentity::None, lease(name)),
+            refused_as_held(by),
             "{name}"
         );
-        world.pass(DELAY_MS);
+        world.advance(DELAY_MS);
         world.granted(RetryIdentity::None, lease(name));
     }
 }
@@ -112,22 +115,23 @@ fn a_lock_delay_excludes_the_claims_that_the_grant_excluded() {
     let mut world = World::new();
     let read = acquire("a", Shared, LEASE, 0);
     let fence = world
-        .granted(RetryIdentity::None, delayed(DELAY_MS, read.clone()))
+        .granted(RetryIdentity::None, with_lock_delay(DELAY_MS, read.clone()))
         .fence;
     let permits = |n| acquire("p", Mode::Permits { n, capacity: 3 }, LEASE, 0);
     let two = world
-        .granted(RetryIdentity::None, delayed(DELAY_MS, permits(2)))
+        .granted(RetryIdentity::None, with_lock_delay(DELAY_MS, permits(2)))
         .fence;
-    world.pass(10_000);
+    world.advance(10_000);
     world.granted(RetryIdentity::None, read);
     world.granted(RetryIdentity::None, acquire("a", Null, LEASE, 0));
-    let Answer::Refused(Refusal::Held { by }) = world.ask(RetryIdentity::None, lease("a")) else {
+    let Answer::Refused(Refusal::Held { by }) = world.execute(RetryIdentity::None, lease("a"))
+    else {
         panic!("the readers exclude the claim")
     };
     assert_eq!(by[0], lost(fence, Shared, DELAY_MS));
     world.granted(RetryIdentity::None, permits(1));
     let mode = Mode::Permits { n: 2, capacity: 3 };
-    let refused = world.ask(RetryIdentity::None, permits(1));
+    let refused = world.execute(RetryIdentity::None, permits(1));
     let Answer::Refused(Refusal::Held { by }) = refused else {
         panic!("{refused:?}")
     };
@@ -137,22 +141,25 @@ fn a_lock_delay_excludes_the_claims_that_the_grant_excluded() {
 #[test]
 fn a_lost_grant_is_not_held_during_its_lock_delay() {
     let mut world = World::new();
-    let taken = delayed(DELAY_MS, lease("a"));
+    let taken = with_lock_delay(DELAY_MS, lease("a"));
     let fence = world.granted(key(1), taken.clone()).fence;
-    world.pass(10_000);
+    world.advance(10_000);
     let not_held = Answer::Refused(Refusal::NotHeld);
     assert_eq!(
-        world.ask(RetryIdentity::None, renew("a", fence, None)),
+        world.execute(RetryIdentity::None, renew("a", fence, None)),
         not_held
     );
-    assert_eq!(world.ask(key(1), taken), Answer::Refused(Refusal::Over));
+    assert_eq!(world.execute(key(1), taken), Answer::Refused(Refusal::Over));
     let by = vec![lost(fence, Exclusive, DELAY_MS)];
     let refused = Answer::Refused(Refusal::FenceChanged { by });
-    assert_eq!(world.ask(RetryIdentity::None, force("a", fence)), refused);
+    assert_eq!(
+        world.execute(RetryIdentity::None, force("a", fence)),
+        refused
+    );
     let now = world.machine.stamp();
     let verdict = world
         .machine
-        .verdict(ZoneId::new(0), &path("a"), fence, now);
+        .verify_grant(ZoneId::new(0), &path("a"), fence, now);
     assert_eq!((verdict.held, verdict.highest), (None, None));
     // A late release changes nothing. The holder's client may send one by itself.
     let already = Answer::Released {
@@ -160,7 +167,10 @@ fn a_lost_grant_is_not_held_during_its_lock_delay() {
         already: true,
         entered: 0,
     };
-    assert_eq!(world.ask(RetryIdentity::None, release("a", fence)), already);
+    assert_eq!(
+        world.execute(RetryIdentity::None, release("a", fence)),
+        already
+    );
     assert_eq!(world.inspect("a").delays.len(), 1);
 }
 
@@ -173,10 +183,10 @@ fn what_is_over_and_not_swept_has_it_too() {
     };
     let mut world = World::with_limits(limits);
     let fences = ["a", "b"].map(|name| {
-        let taken = delayed(DELAY_MS, lease(name));
+        let taken = with_lock_delay(DELAY_MS, lease(name));
         world.granted(RetryIdentity::None, taken).fence
     });
-    assert_eq!(world.pass(10_000).len(), 1);
+    assert_eq!(world.advance(10_000).len(), 1);
     for (name, fence) in ["a", "b"].into_iter().zip(fences) {
         let delays = world.inspect(name).delays;
         assert_eq!(delays, [lost(fence, Exclusive, DELAY_MS)], "{name}");
@@ -186,7 +196,7 @@ fn what_is_over_and_not_swept_has_it_too() {
 #[test]
 fn a_grant_that_is_converted_keeps_it() {
     let mut world = World::new();
-    let read = delayed(DELAY_MS, acquire("a", Shared, LEASE, 0));
+    let read = with_lock_delay(DELAY_MS, acquire("a", Shared, LEASE, 0));
     let fence = world.granted(RetryIdentity::None, read).fence;
     let convert = Operation::Convert(Convert {
         fence,
@@ -195,9 +205,12 @@ fn a_grant_that_is_converted_keeps_it() {
     });
     let grant = world.granted(RetryIdentity::None, convert);
     assert_eq!(grant.delay_ms, DELAY_MS);
-    world.pass(10_000);
+    world.advance(10_000);
     let by = lost(grant.fence, Exclusive, DELAY_MS);
-    assert_eq!(world.ask(RetryIdentity::None, lease("a")), held(by));
+    assert_eq!(
+        world.execute(RetryIdentity::None, lease("a")),
+        refused_as_held(by)
+    );
 }
 
 /// Each claim that entered the grant may still be working under it.
@@ -207,20 +220,23 @@ fn a_reentry_may_lengthen_the_lock_delay_and_never_shortens_it() {
     let session = world.session(10_000, "");
     let own = |delay_ms| {
         let claim = acquire("a", Exclusive, Lifetime::Session, 60_000);
-        delayed(delay_ms, reentrant(claim))
+        with_lock_delay(delay_ms, reentrant(claim))
     };
     let held_before = world.granted(RetryIdentity::None, lease("a")).fence;
     // The second claim enters the grant from the queue.
     world.queued(numbered(session, 1, 0), own(1_000));
     world.queued(numbered(session, 2, 0), own(DELAY_MS));
-    let (_, events) = world.told(RetryIdentity::None, release("a", held_before));
-    assert_eq!(served(&events).len(), 2);
+    let (_, events) = world.execute_with_events(RetryIdentity::None, release("a", held_before));
+    assert_eq!(served_fences(&events).len(), 2);
     let inner = world.granted(numbered(session, 3, 0), own(0));
     assert_eq!((inner.entered, inner.delay_ms), (3, DELAY_MS));
     let longer = world.granted(numbered(session, 4, 0), own(2 * DELAY_MS));
-    world.pass(10_000);
+    world.advance(10_000);
     let by = lost(longer.fence, Exclusive, 2 * DELAY_MS);
-    assert_eq!(world.ask(RetryIdentity::None, lease("a")), held(by));
+    assert_eq!(
+        world.execute(RetryIdentity::None, lease("a")),
+        refused_as_held(by)
+    );
 }
 
 /// A revoked grant ends before its session. If the session is closed after that, the holder has not
@@ -234,18 +250,22 @@ fn a_session_that_is_closed_gives_back_only_what_it_still_had() {
     let mut world = World::with_limits(limits);
     let session = world.session(600_000, "");
     world.granted(RetryIdentity::None, lease("x"));
-    let own = |name| delayed(DELAY_MS, acquire(name, Exclusive, Lifetime::Session, 0));
+    let own = |name| with_lock_delay(DELAY_MS, acquire(name, Exclusive, Lifetime::Session, 0));
     let wanted = world.granted(numbered(session, 1, 0), own("a")).fence;
     world.granted(numbered(session, 2, 0), own("b"));
-    world.told(RetryIdentity::None, revoke("a", wanted, 600_000));
+    world.execute_with_events(RetryIdentity::None, revoke("a", wanted, 600_000));
     world.ms += 600_000 - 1;
     world.batch(&[(RetryIdentity::None, Operation::KeepAlive { session })]);
     world.ms += 1;
     // The entry can remove only one expired grant, which is another one.
-    let (answer, _) = world.told(RetryIdentity::None, Operation::CloseSession { session });
+    let (answer, _) =
+        world.execute_with_events(RetryIdentity::None, Operation::CloseSession { session });
     assert_eq!(answer, Answer::SessionClosed { session });
     let by = lost(wanted, Exclusive, DELAY_MS);
-    assert_eq!(world.ask(RetryIdentity::None, lease("a")), held(by));
-    world.told(RetryIdentity::None, lease("b"));
+    assert_eq!(
+        world.execute(RetryIdentity::None, lease("a")),
+        refused_as_held(by)
+    );
+    world.execute_with_events(RetryIdentity::None, lease("b"));
     assert_eq!(world.inspect("b").holders.len(), 1);
 }

@@ -8,7 +8,7 @@ use crate::protocol::log_codec::tests;
 const AB: [(&str, Mode); 2] = [("a", Exclusive), ("b", Exclusive)];
 
 /// The fence of the lock's first holder. `None` if the lock is free.
-fn held(world: &World, name: &str) -> Option<Fence> {
+fn holder_fence(world: &World, name: &str) -> Option<Fence> {
     world.inspect(name).holders.first().map(|h| h.fence)
 }
 
@@ -27,19 +27,19 @@ fn a_claim_holds_all_of_its_keys_under_one_fence() {
         "the first by order names the claim"
     );
     for name in ["a", "b", "c"] {
-        assert_eq!(held(&world, name), Some(grant.fence));
+        assert_eq!(holder_fence(&world, name), Some(grant.fence));
     }
     assert_eq!(world.inspect("a").holders[0].mode, Shared);
     assert_eq!(world.inspect("b").holders[0].mode, Exclusive);
     // Any key of the grant identifies it, and a release frees all of its locks.
-    world.ask(RetryIdentity::None, renew("c", grant.fence, Some(60_000)));
+    world.execute(RetryIdentity::None, renew("c", grant.fence, Some(60_000)));
     let released = Answer::Released {
         fence: grant.fence,
         already: false,
         entered: 0,
     };
     assert_eq!(
-        world.ask(RetryIdentity::None, release("b", grant.fence)),
+        world.execute(RetryIdentity::None, release("b", grant.fence)),
         released
     );
     assert_eq!(world.machine.locks_len(), 0);
@@ -56,22 +56,25 @@ fn a_key_that_is_not_its_own_does_not_name_a_claim() {
         already: true,
         entered: 0,
     };
-    assert_eq!(world.ask(RetryIdentity::None, release("c", fence)), already);
     assert_eq!(
-        world.ask(RetryIdentity::None, renew("c", fence, None)),
+        world.execute(RetryIdentity::None, release("c", fence)),
+        already
+    );
+    assert_eq!(
+        world.execute(RetryIdentity::None, renew("c", fence, None)),
         Answer::Refused(Refusal::NotHeld)
     );
-    assert_eq!(held(&world, "a"), Some(fence));
-    assert_eq!(held(&world, "c"), Some(other));
+    assert_eq!(holder_fence(&world, "a"), Some(fence));
+    assert_eq!(holder_fence(&world, "c"), Some(other));
 }
 
 #[test]
 fn half_of_a_claim_is_not_taken() {
     let mut world = World::new();
     let b = world.granted(RetryIdentity::None, lease("b")).fence;
-    let answer = world.ask(RetryIdentity::None, claim(&AB, 0));
+    let answer = world.execute(RetryIdentity::None, claim(&AB, 0));
     assert_eq!(answer, Answer::Refused(held_by(b, Exclusive)));
-    assert_eq!(held(&world, "a"), None);
+    assert_eq!(holder_fence(&world, "a"), None);
     assert_eq!(world.machine.locks_len(), 1);
 }
 
@@ -83,23 +86,23 @@ fn a_claim_that_waits_blocks_each_of_its_queues() {
     let (both, position) = world.queued(numbered(session, 1, 0), claim(&AB, 60_000));
     assert_eq!(position, 1);
     // `a` is free, but reserved for the claim that waits for both.
-    let answer = world.ask(RetryIdentity::None, lease("a"));
+    let answer = world.execute(RetryIdentity::None, lease("a"));
     assert_eq!(answer, Answer::Refused(Refusal::Held { by: Vec::new() }));
     let (later, position) = world.queued(
         numbered(session, 2, 0),
         acquire("a", Exclusive, LEASE, 60_000),
     );
     assert_eq!(position, 2);
-    let (_, events) = world.told(RetryIdentity::None, release("b", b));
-    let ends = ends(&events);
+    let (_, events) = world.execute_with_events(RetryIdentity::None, release("b", b));
+    let ends = ended_tickets(&events);
     assert_eq!(ends.len(), 1);
     assert_eq!(ends[0].0, both);
     let Answer::Granted(grant) = &ends[0].1 else {
         panic!("granted")
     };
     assert_eq!(grant.parts, parts(&AB));
-    let (_, events) = world.told(RetryIdentity::None, release("a", grant.fence));
-    assert_eq!(super::ends(&events)[0].0, later);
+    let (_, events) = world.execute_with_events(RetryIdentity::None, release("a", grant.fence));
+    assert_eq!(ended_tickets(&events)[0].0, later);
 }
 
 /// A claim that leaves two queues lets the claims behind it continue in both.
@@ -118,8 +121,8 @@ fn a_claim_that_leaves_wakes_all_of_its_queues() {
     );
     let b = world.queued(numbered(session, 3, 0), acquire("b", Shared, LEASE, 9000));
     let cancel = Operation::Cancel { ticket: both };
-    let (_, events) = world.told(numbered(session, 4, 0), cancel);
-    let ended: Vec<TicketId> = ends(&events).iter().map(|end| end.0).collect();
+    let (_, events) = world.execute_with_events(numbered(session, 4, 0), cancel);
+    let ended: Vec<TicketId> = ended_tickets(&events).iter().map(|end| end.0).collect();
     assert_eq!(ended, [both, a.0, b.0]);
 }
 
@@ -140,8 +143,8 @@ fn a_granted_claim_unblocks_those_behind_it_in_its_other_queues() {
         .zip(all)
         .map(|(seq, claim)| world.queued(numbered(session, seq, 0), claim).0)
         .collect();
-    let (_, events) = world.told(RetryIdentity::None, release("a", a));
-    let ended: Vec<TicketId> = ends(&events).iter().map(|end| end.0).collect();
+    let (_, events) = world.execute_with_events(RetryIdentity::None, release("a", a));
+    let ended: Vec<TicketId> = ended_tickets(&events).iter().map(|end| end.0).collect();
     assert_eq!(
         ended,
         tickets[..3],
@@ -154,16 +157,16 @@ fn a_claim_is_offered_and_confirmed_as_a_whole() {
     let mut world = World::new();
     let a = world.granted(RetryIdentity::None, lease("a")).fence;
     let (ticket, _) = world.queued(RetryIdentity::None, claim(&AB, 60_000));
-    let (_, events) = world.told(RetryIdentity::None, release("a", a));
+    let (_, events) = world.execute_with_events(RetryIdentity::None, release("a", a));
     assert_eq!(events, [Event::Offered { ticket }]);
-    let answer = world.ask(RetryIdentity::None, lease("b"));
+    let answer = world.execute(RetryIdentity::None, lease("b"));
     assert_eq!(answer, Answer::Refused(Refusal::Held { by: Vec::new() }));
-    let (answer, _) = world.told(RetryIdentity::None, Operation::Confirm { ticket });
+    let (answer, _) = world.execute_with_events(RetryIdentity::None, Operation::Confirm { ticket });
     let Answer::Granted(grant) = answer else {
         panic!("{answer:?}")
     };
-    assert_eq!(held(&world, "b"), Some(grant.fence));
-    let seen = world.machine.ticket(ZoneId::new(0), ticket);
+    assert_eq!(holder_fence(&world, "b"), Some(grant.fence));
+    let seen = world.machine.ticket_view(ZoneId::new(0), ticket);
     assert_eq!(seen, None);
 }
 
@@ -178,7 +181,7 @@ fn a_claim_is_lost_as_a_whole() {
         session: None,
         loss: Loss::Expired,
     };
-    assert_eq!(world.pass(10_000), [lost]);
+    assert_eq!(world.advance(10_000), [lost]);
     assert_eq!(world.machine.locks_len(), 0);
 }
 
@@ -198,8 +201,8 @@ fn claims_never_wait_in_a_cycle() {
     let (third, _) = world.queued(next(), claim(&AB, 60_000));
     let mut fence = first;
     for ticket in [second, third] {
-        let (_, events) = world.told(next(), release("a", fence));
-        let ends = ends(&events);
+        let (_, events) = world.execute_with_events(next(), release("a", fence));
+        let ends = ended_tickets(&events);
         let [(ended, Answer::Granted(grant))] = &ends[..] else {
             panic!("{ends:?}")
         };
@@ -220,15 +223,15 @@ fn limits_count_keys() {
     let three = claim(&[AB[0], AB[1], ("c", Exclusive)], 0);
     let two = claim(&[("c", Exclusive), ("d", Exclusive)], 0);
     assert_eq!(
-        world.ask(RetryIdentity::None, two),
+        world.execute(RetryIdentity::None, two),
         quota(answer::Table::Locks)
     );
     world.granted(RetryIdentity::None, lease("c"));
-    world.pass(10_000);
+    world.advance(10_000);
     let fence = world.granted(RetryIdentity::None, three).fence;
-    world.ask(RetryIdentity::None, release("a", fence));
+    world.execute(RetryIdentity::None, release("a", fence));
     world.granted(RetryIdentity::None, lease("a"));
-    let answer = world.ask(RetryIdentity::None, claim(&AB, 1000));
+    let answer = world.execute(RetryIdentity::None, claim(&AB, 1000));
     assert_eq!(answer, quota(answer::Table::Tickets));
 }
 
@@ -246,11 +249,11 @@ fn the_room_of_an_entry_is_counted_in_keys() {
     );
     world.granted(RetryIdentity::None, lease("e"));
     assert_eq!(
-        world.pass(10_000).len(),
+        world.advance(10_000).len(),
         2,
         "two keys leave room for one more claim"
     );
-    assert_eq!(world.pass(0).len(), 1);
+    assert_eq!(world.advance(0).len(), 1);
 }
 
 #[test]
@@ -268,7 +271,7 @@ fn what_is_no_claim_is_answered_and_changes_nothing() {
     for (what, keys) in bodies {
         let command = tests::forged(&keys);
         let mut world = World::new();
-        let events = world.entry(EntryKind::Batch, &[command]);
+        let events = world.apply_entry(EntryKind::Batch, &[command]);
         let [Event::Answered { answer, .. }] = &events[..] else {
             panic!("{events:?}")
         };

@@ -13,8 +13,8 @@ fn write(name: &str, value: &'static [u8]) -> Write {
     }
 }
 
-fn written(world: &mut World, write: Write) -> Version {
-    match world.ask(RetryIdentity::None, Operation::Write(write)) {
+fn apply_write(world: &mut World, write: Write) -> Version {
+    match world.execute(RetryIdentity::None, Operation::Write(write)) {
         Answer::Written { version } => version,
         answer => panic!("{answer:?}"),
     }
@@ -37,8 +37,8 @@ fn metadata_stays_when_the_holder_changes() {
         fence: Some(fence),
         ..write("a", b"10 %")
     };
-    written(&mut world, with_token.clone());
-    world.ask(RetryIdentity::None, release("a", fence));
+    apply_write(&mut world, with_token.clone());
+    world.execute(RetryIdentity::None, release("a", fence));
     let expected = Some((Bytes::from_static(b"10 %"), fence));
     assert_eq!(value(&world, "a"), expected);
     assert_eq!(
@@ -47,14 +47,14 @@ fn metadata_stays_when_the_holder_changes() {
         "the lock has no holder and no waiter"
     );
     // A former holder can no longer write. The present one can.
-    let refused = world.ask(RetryIdentity::None, Operation::Write(with_token));
+    let refused = world.execute(RetryIdentity::None, Operation::Write(with_token));
     assert_eq!(refused, Answer::Refused(Refusal::NotHeld));
     let next = world.granted(RetryIdentity::None, lease("a")).fence;
     let second = Write {
         fence: Some(next),
         ..write("a", b"20 %")
     };
-    written(&mut world, second);
+    apply_write(&mut world, second);
     assert_eq!(
         value(&world, "a"),
         Some((Bytes::from_static(b"20 %"), next))
@@ -68,8 +68,8 @@ fn two_writers_do_not_undo_each_other() {
         expect: Some(expect),
         ..write("a", b"x")
     };
-    let first = written(&mut world, after(Version::default()));
-    let refused = world.ask(
+    let first = apply_write(&mut world, after(Version::default()));
+    let refused = world.execute(
         RetryIdentity::None,
         Operation::Write(after(Version::default())),
     );
@@ -77,7 +77,7 @@ fn two_writers_do_not_undo_each_other() {
         refused,
         Answer::Refused(Refusal::VersionMoved { now: first })
     );
-    let second = written(&mut world, after(first));
+    let second = apply_write(&mut world, after(first));
     assert!(second > first);
     // A write changes only the fields that it names. When all fields are empty, the record is
     // removed.
@@ -85,8 +85,8 @@ fn two_writers_do_not_undo_each_other() {
         labels: Some(tags("gpu")),
         ..Write::on(path("a"))
     };
-    written(&mut world, labels);
-    written(&mut world, write("a", b""));
+    apply_write(&mut world, labels);
+    apply_write(&mut world, write("a", b""));
     assert_eq!(
         world.inspect("a").card.map(|card| card.labels),
         Some(tags("gpu"))
@@ -95,10 +95,10 @@ fn two_writers_do_not_undo_each_other() {
         labels: Some(Tags::NONE),
         ..Write::on(path("a"))
     };
-    assert_eq!(written(&mut world, blank), Version::default());
+    assert_eq!(apply_write(&mut world, blank), Version::default());
     assert_eq!(world.inspect("a").card, None);
     assert!(
-        written(&mut world, after(Version::default())) > second,
+        apply_write(&mut world, after(Version::default())) > second,
         "no version is used twice"
     );
 }
@@ -110,18 +110,18 @@ fn a_zone_has_room_for_so_much() {
         ..Limits::default()
     };
     let mut world = World::with_limits(limits);
-    written(&mut world, write("a", b"0123456789"));
-    written(&mut world, write("b", b""));
+    apply_write(&mut world, write("a", b"0123456789"));
+    apply_write(&mut world, write("b", b""));
     let long = Bytes::from(vec![7; 200]);
     let too_much = Write {
         value: Some(long),
         ..write("b", b"")
     };
-    let refused = world.ask(RetryIdentity::None, Operation::Write(too_much));
+    let refused = world.execute(RetryIdentity::None, Operation::Write(too_much));
     let what = answer::Table::Cards;
     assert_eq!(refused, Answer::Refused(Refusal::Quota { what }));
-    written(&mut world, write("b", b"1"));
-    written(&mut world, write("a", b"")); // a smaller value always has room
+    apply_write(&mut world, write("b", b"1"));
+    apply_write(&mut world, write("a", b"")); // a smaller value always has room
 }
 
 #[test]
@@ -134,22 +134,22 @@ fn taints_exclude_claims_that_do_not_tolerate_them() {
         taints: Some(taints.clone()),
         ..Write::on(path("a"))
     };
-    written(&mut world, tainted);
+    apply_write(&mut world, tainted);
     let tainted = Refusal::Tainted {
         taints: taints.clone(),
     };
     for wait_ms in [0, 60_000] {
         let claim = claim(&[("a", Exclusive), ("b", Shared)], wait_ms);
         assert_eq!(
-            world.ask(RetryIdentity::None, claim),
+            world.execute(RetryIdentity::None, claim),
             Answer::Refused(tainted.clone())
         );
     }
     // A claim that waits already keeps its position, and a claim that tolerates the taint gets the
     // lock.
-    let (_, events) = world.told(RetryIdentity::None, release("a", fence));
+    let (_, events) = world.execute_with_events(RetryIdentity::None, release("a", fence));
     assert!(events.contains(&Event::Offered { ticket: waits }));
-    world.told(key(2), Operation::Cancel { ticket: waits });
+    world.execute_with_events(key(2), Operation::Cancel { ticket: waits });
     let Operation::Acquire(mut tolerant) = lease("a") else {
         panic!("a claim")
     };
@@ -174,13 +174,13 @@ fn of_any_lock_the_tainted_ones_are_left_out() {
             ..claim
         })
     };
-    written(&mut world, taint("a"));
+    apply_write(&mut world, taint("a"));
     let last = world.granted(RetryIdentity::None, any(&["a", "b", "c"], 2));
     assert_eq!(last.key(), &path("c"), "the start counts tainted locks too");
     let grant = world.granted(RetryIdentity::None, any(&["a", "b"], 0));
     assert_eq!(grant.key(), &path("b"));
-    written(&mut world, taint("b"));
-    let refused = world.ask(RetryIdentity::None, any(&["a", "b"], 0));
+    apply_write(&mut world, taint("b"));
+    let refused = world.execute(RetryIdentity::None, any(&["a", "b"], 0));
     assert!(matches!(refused, Answer::Refused(Refusal::Tainted { .. })));
 }
 
@@ -195,12 +195,12 @@ fn a_static_lock_may_have_an_end() {
     );
     let fence = grant.fence;
     for operation in [renew("a", fence, None), revoke("a", fence, 0)] {
-        let refused = world.ask(RetryIdentity::None, operation);
+        let refused = world.execute(RetryIdentity::None, operation);
         assert_eq!(refused, Answer::Refused(Refusal::NotLeased));
     }
-    world.pass(89_000);
+    world.advance(89_000);
     assert_eq!(world.inspect("a").holders.len(), 1);
-    let events = world.pass(1_001);
+    let events = world.advance(1_001);
     assert!(matches!(&*events, [Event::Lost { fence: lost, .. }] if *lost == fence));
     world.granted(RetryIdentity::None, lease("a"));
 }
@@ -225,13 +225,13 @@ fn a_grant_writes_the_value_of_its_claim_in_the_same_entry() {
     let mut world = World::new();
     let first = world.granted(RetryIdentity::None, campaign("ann"));
     let session = world.session(60_000, "bob");
-    world.ask(numbered(session, 1, 0), campaign("bob"));
+    world.execute(numbered(session, 1, 0), campaign("bob"));
     world.restart();
     let before = announced(&world);
     let (key, fence, all) = (key.clone(), first.fence, false);
-    world.told(RetryIdentity::None, Operation::Release { key, fence, all });
+    world.execute_with_events(RetryIdentity::None, Operation::Release { key, fence, all });
     let after = announced(&world);
     assert_eq!((before.1, after.1), ("ann".into(), "bob".into()));
     assert!(before.0 < after.0);
-    assert_eq!(campaign("ann").since(), Level::SENDER_TIME);
+    assert_eq!(campaign("ann").required_level(), Level::SENDER_TIME);
 }

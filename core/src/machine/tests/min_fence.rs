@@ -4,9 +4,9 @@ use super::*;
 use crate::protocol::answer;
 use crate::protocol::command::Write;
 
-fn pass(world: &mut World, fence: Option<Fence>) -> Answer {
+fn pass_gate(world: &mut World, fence: Option<Fence>) -> Answer {
     let key = path("a");
-    world.ask(RetryIdentity::None, Operation::Pass { key, fence })
+    world.execute(RetryIdentity::None, Operation::Pass { key, fence })
 }
 
 #[test]
@@ -14,29 +14,35 @@ fn what_passed_keeps_out_all_that_came_before() {
     let mut world = World::new();
     let [early, late] = [(); 2].map(|()| {
         let fence = world.granted(RetryIdentity::None, lease("a")).fence;
-        world.told(RetryIdentity::None, release("a", fence));
+        world.execute_with_events(RetryIdentity::None, release("a", fence));
         fence
     });
     assert_eq!(
-        pass(&mut world, Some(early)),
+        pass_gate(&mut world, Some(early)),
         Answer::Passed { gate: early }
     );
-    assert_eq!(pass(&mut world, Some(late)), Answer::Passed { gate: late });
-    assert_eq!(pass(&mut world, Some(late)), Answer::Passed { gate: late });
+    assert_eq!(
+        pass_gate(&mut world, Some(late)),
+        Answer::Passed { gate: late }
+    );
+    assert_eq!(
+        pass_gate(&mut world, Some(late)),
+        Answer::Passed { gate: late }
+    );
     let behind = Refusal::FenceBehind { gate: late };
-    assert_eq!(pass(&mut world, Some(early)), Answer::Refused(behind));
+    assert_eq!(pass_gate(&mut world, Some(early)), Answer::Refused(behind));
     let card = world.inspect("a").card.unwrap();
     assert_eq!((card.gate, card.version), (late, Version::default()));
     // A fence that was never granted would keep out every holder.
     let never = Answer::Refused(Refusal::NotHeld);
-    assert_eq!(pass(&mut world, Some(late.next())), never);
-    assert_eq!(pass(&mut world, Some(Fence::default())), never);
+    assert_eq!(pass_gate(&mut world, Some(late.next())), never);
+    assert_eq!(pass_gate(&mut world, Some(Fence::default())), never);
 
     let gate = Fence::default();
-    assert_eq!(pass(&mut world, None), Answer::Passed { gate });
+    assert_eq!(pass_gate(&mut world, None), Answer::Passed { gate });
     assert!(world.inspect("a").card.is_none());
     assert_eq!(
-        pass(&mut world, Some(early)),
+        pass_gate(&mut world, Some(early)),
         Answer::Passed { gate: early }
     );
 }
@@ -46,7 +52,7 @@ fn what_passed_keeps_out_all_that_came_before() {
 fn a_gate_is_no_state_of_what_is_written() {
     let mut world = World::new();
     let fence = world.granted(RetryIdentity::None, lease("a")).fence;
-    pass(&mut world, Some(fence));
+    pass_gate(&mut world, Some(fence));
     let write = |value: &'static str, expect| {
         Operation::Write(Write {
             value: Some(Bytes::from_static(value.as_bytes())),
@@ -54,12 +60,12 @@ fn a_gate_is_no_state_of_what_is_written() {
             ..Write::on(path("a"))
         })
     };
-    let written = world.ask(RetryIdentity::None, write("x", Version::default()));
+    let written = world.execute(RetryIdentity::None, write("x", Version::default()));
     let Answer::Written { version } = written else {
         panic!("{written:?}")
     };
-    pass(&mut world, Some(fence));
-    world.ask(RetryIdentity::None, write("", version));
+    pass_gate(&mut world, Some(fence));
+    world.execute(RetryIdentity::None, write("", version));
     let card = world.inspect("a").card.unwrap();
     assert_eq!((card.gate, card.version), (fence, Version::default()));
 }
@@ -76,10 +82,10 @@ fn gates_have_their_share_of_the_zones_room() {
         fence: Some(fence),
     };
     for name in ["a", "b"] {
-        let passed = world.ask(RetryIdentity::None, pass(name));
+        let passed = world.execute(RetryIdentity::None, pass(name));
         assert_eq!(passed, Answer::Passed { gate: fence });
     }
     let what = answer::Table::Cards;
     let full = Answer::Refused(Refusal::Quota { what });
-    assert_eq!(world.ask(RetryIdentity::None, pass("c")), full);
+    assert_eq!(world.execute(RetryIdentity::None, pass("c")), full);
 }

@@ -37,24 +37,24 @@ fn holders_have_modes_of_their_own() {
     let fences = all.map(|mode| world.granted(RetryIdentity::None, take("a", mode)).fence);
     assert_eq!(modes(&world, "a"), all);
     for mode in [Exclusive, Shared, ConcurrentWrite, ProtectedWrite] {
-        let answer = world.ask(RetryIdentity::None, take("a", mode));
+        let answer = world.execute(RetryIdentity::None, take("a", mode));
         assert!(
             matches!(answer, Answer::Refused(Refusal::Held { .. })),
             "{mode:?}"
         );
     }
     // The strongest holder releases the lock, and weaker ones stay.
-    world.ask(RetryIdentity::None, release("a", fences[2]));
+    world.execute(RetryIdentity::None, release("a", fences[2]));
     let shared = world.granted(RetryIdentity::None, take("a", Shared)).fence;
-    world.ask(RetryIdentity::None, release("a", shared));
+    world.execute(RetryIdentity::None, release("a", shared));
     for fence in [fences[0], fences[3]] {
-        world.ask(RetryIdentity::None, release("a", fence));
+        world.execute(RetryIdentity::None, release("a", fence));
     }
     world.granted(RetryIdentity::None, take("a", Exclusive));
     assert_eq!(modes(&world, "a"), [Null, Exclusive]);
     world.granted(RetryIdentity::None, take("a", Null));
     let Answer::Refused(Refusal::Held { .. }) =
-        world.ask(RetryIdentity::None, take("a", ConcurrentRead))
+        world.execute(RetryIdentity::None, take("a", ConcurrentRead))
     else {
         panic!("an exclusive holder excludes the claim")
     };
@@ -70,13 +70,13 @@ fn a_mode_that_does_not_fit_blocks_those_behind_it() {
         .fence;
     let (reader, _) = world.queued(numbered(session, 1, 0), wait("a", Shared));
     let (second, _) = world.queued(numbered(session, 2, 0), wait("a", ConcurrentWrite));
-    let (_, events) = world.told(RetryIdentity::None, release("a", writer));
-    let [(ended, Answer::Granted(grant))] = &ends(&events)[..] else {
+    let (_, events) = world.execute_with_events(RetryIdentity::None, release("a", writer));
+    let [(ended, Answer::Granted(grant))] = &ended_tickets(&events)[..] else {
         panic!("{events:?}")
     };
     assert_eq!(*ended, reader);
-    let (_, events) = world.told(RetryIdentity::None, release("a", grant.fence));
-    assert_eq!(ends(&events)[0].0, second);
+    let (_, events) = world.execute_with_events(RetryIdentity::None, release("a", grant.fence));
+    assert_eq!(ended_tickets(&events)[0].0, second);
 }
 
 /// Expired holders that are not removed yet exclude no claim, even if they come after holders that
@@ -93,7 +93,7 @@ fn expired_holders_behind_living_ones_block_no_claim() {
     let dead = acquire("a", Exclusive, short, 0);
     world.granted(RetryIdentity::None, dead);
     world.ms += 1000;
-    let (answer, events) = world.told(RetryIdentity::None, take("a", Shared));
+    let (answer, events) = world.execute_with_events(RetryIdentity::None, take("a", Shared));
     assert!(matches!(answer, Answer::Granted(_)), "{answer:?}");
     assert_eq!(events.len(), 2, "both are lost: one is due, one in the way");
     assert_eq!(modes(&world, "a"), [Null, Shared]);
@@ -107,12 +107,12 @@ fn permits_are_taken_up_to_the_capacity() {
         .fence;
     world.granted(RetryIdentity::None, take("p", permits(3, 5)));
     let Answer::Refused(Refusal::Held { by }) =
-        world.ask(RetryIdentity::None, take("p", permits(1, 5)))
+        world.execute(RetryIdentity::None, take("p", permits(1, 5)))
     else {
         panic!("all are taken")
     };
     assert_eq!(by.len(), 2);
-    world.ask(RetryIdentity::None, release("p", two));
+    world.execute(RetryIdentity::None, release("p", two));
     world.granted(RetryIdentity::None, take("p", permits(1, 5)));
     assert_eq!(modes(&world, "p"), [permits(3, 5), permits(1, 5)]);
 }
@@ -127,8 +127,8 @@ fn a_large_waiter_is_not_passed_by_small_ones() {
     let (large, _) = world.queued(numbered(session, 1, 0), wait("p", permits(3, 4)));
     let (small, position) = world.queued(numbered(session, 2, 0), wait("p", permits(1, 4)));
     assert_eq!(position, 2);
-    let (_, events) = world.told(RetryIdentity::None, release("p", held));
-    let ended: Vec<TicketId> = ends(&events).iter().map(|end| end.0).collect();
+    let (_, events) = world.execute_with_events(RetryIdentity::None, release("p", held));
+    let ended: Vec<TicketId> = ended_tickets(&events).iter().map(|end| end.0).collect();
     assert_eq!(ended, [large, small]);
 }
 
@@ -139,33 +139,36 @@ fn the_capacity_is_that_of_the_first_as_long_as_the_lock_is_in_use() {
         .granted(RetryIdentity::None, take("p", permits(1, 3)))
         .fence;
     assert_eq!(
-        world.ask(RetryIdentity::None, take("p", permits(1, 4))),
+        world.execute(RetryIdentity::None, take("p", permits(1, 4))),
         has_capacity(3)
     );
     assert_eq!(
-        world.ask(RetryIdentity::None, take("p", Null)),
+        world.execute(RetryIdentity::None, take("p", Null)),
         has_capacity(3)
     );
     let (ticket, _) = world.queued(RetryIdentity::None, wait("p", permits(3, 3)));
-    world.told(RetryIdentity::None, release("p", fence));
+    world.execute_with_events(RetryIdentity::None, release("p", fence));
     // The lock is offered and not confirmed, so it is in use.
     assert_eq!(
-        world.ask(RetryIdentity::None, take("p", permits(1, 4))),
+        world.execute(RetryIdentity::None, take("p", permits(1, 4))),
         has_capacity(3)
     );
-    world.told(RetryIdentity::None, Operation::Cancel { ticket });
+    world.execute_with_events(RetryIdentity::None, Operation::Cancel { ticket });
     world.granted(RetryIdentity::None, take("p", permits(1, 4)));
     let fence = world.inspect("p").holders[0].fence;
-    world.ask(RetryIdentity::None, release("p", fence));
+    world.execute(RetryIdentity::None, release("p", fence));
     world.granted(RetryIdentity::None, take("p", Shared));
     let no_permits = Answer::Refused(Refusal::NoPermits);
     assert_eq!(
-        world.ask(RetryIdentity::None, take("p", permits(1, 4))),
+        world.execute(RetryIdentity::None, take("p", permits(1, 4))),
         no_permits
     );
-    assert_eq!(world.ask(RetryIdentity::None, resize("p", 4)), no_permits);
     assert_eq!(
-        world.ask(RetryIdentity::None, resize("unused", 4)),
+        world.execute(RetryIdentity::None, resize("p", 4)),
+        no_permits
+    );
+    assert_eq!(
+        world.execute(RetryIdentity::None, resize("unused", 4)),
         no_permits
     );
 }
@@ -177,12 +180,12 @@ fn a_lock_that_grows_serves_its_waiters() {
     world.granted(RetryIdentity::None, take("p", permits(2, 2)));
     let (ticket, _) = world.queued(numbered(session, 1, 0), wait("p", permits(2, 2)));
     assert_eq!(
-        world.ask(RetryIdentity::None, resize("p", 3)),
+        world.execute(RetryIdentity::None, resize("p", 3)),
         Answer::Resized { capacity: 3 }
     );
-    let (answer, events) = world.told(RetryIdentity::None, resize("p", 4));
+    let (answer, events) = world.execute_with_events(RetryIdentity::None, resize("p", 4));
     assert_eq!(answer, Answer::Resized { capacity: 4 });
-    let [(ended, Answer::Granted(grant))] = &ends(&events)[..] else {
+    let [(ended, Answer::Granted(grant))] = &ended_tickets(&events)[..] else {
         panic!("{events:?}")
     };
     assert_eq!(*ended, ticket);
@@ -209,14 +212,14 @@ fn a_lock_that_shrinks_drains() {
     }
     let waits = world.queued(numbered(session, 1, 0), wait("p", permits(1, 4)));
     let beyond = world.queued(numbered(session, 2, 0), wait("p", permits(3, 4)));
-    world.ask(RetryIdentity::None, resize("p", 2));
+    world.execute(RetryIdentity::None, resize("p", 2));
     assert_eq!(world.inspect("p").holders.len(), 4);
     for fence in &held[..2] {
-        let released = world.ask(RetryIdentity::None, release("p", *fence));
+        let released = world.execute(RetryIdentity::None, release("p", *fence));
         assert!(matches!(released, Answer::Released { .. }));
     }
-    let (_, events) = world.told(RetryIdentity::None, release("p", held[2]));
-    let ends = ends(&events);
+    let (_, events) = world.execute_with_events(RetryIdentity::None, release("p", held[2]));
+    let ends = ended_tickets(&events);
     assert_eq!(ends[0].0, waits.0, "two are left, one of them new");
     assert_eq!(
         ends[1],
@@ -234,14 +237,14 @@ fn an_offer_outlives_a_shrink() {
         .granted(RetryIdentity::None, take("p", permits(4, 4)))
         .fence;
     let (ticket, _) = world.queued(RetryIdentity::None, wait("p", permits(3, 4)));
-    world.told(RetryIdentity::None, release("p", held));
-    world.ask(RetryIdentity::None, resize("p", 2));
-    let (answer, _) = world.told(RetryIdentity::None, Operation::Confirm { ticket });
+    world.execute_with_events(RetryIdentity::None, release("p", held));
+    world.execute(RetryIdentity::None, resize("p", 2));
+    let (answer, _) = world.execute_with_events(RetryIdentity::None, Operation::Confirm { ticket });
     let Answer::Granted(grant) = answer else {
         panic!("{answer:?}")
     };
     assert_eq!(grant.parts.first().mode, permits(3, 2));
-    let answer = world.ask(RetryIdentity::None, take("p", permits(1, 2)));
+    let answer = world.execute(RetryIdentity::None, take("p", permits(1, 2)));
     assert!(matches!(answer, Answer::Refused(Refusal::Held { .. })));
 }
 
@@ -249,7 +252,7 @@ fn an_offer_outlives_a_shrink() {
 fn permits_out_of_bounds_are_no_claim() {
     let mut world = World::new();
     let refused = |world: &mut World, mode, what| {
-        let answer = world.ask(RetryIdentity::None, take("p", mode));
+        let answer = world.execute(RetryIdentity::None, take("p", mode));
         assert_eq!(answer, Answer::Refused(Refusal::Invalid { what }));
         assert_eq!(world.machine.locks_len(), 0);
     };
@@ -261,7 +264,7 @@ fn permits_out_of_bounds_are_no_claim() {
     refused(&mut world, permits(1, (1 << 30) + 1), all);
     let most = permits(1 << 30, 1 << 30);
     world.granted(RetryIdentity::None, take("p", most));
-    let answer = world.ask(RetryIdentity::None, resize("p", 0));
+    let answer = world.execute(RetryIdentity::None, resize("p", 0));
     assert_eq!(answer, Answer::Refused(Refusal::Invalid { what: all }));
 }
 
@@ -276,7 +279,7 @@ fn a_claim_may_mix_modes_and_permits_of_many_locks() {
     let grant = world.granted(RetryIdentity::None, claim(&names, 0));
     assert_eq!(grant.parts, parts(&names));
     let other = claim(&[("b", Exclusive), ("p", permits(1, 9))], 0);
-    assert_eq!(world.ask(RetryIdentity::None, other), has_capacity(3));
+    assert_eq!(world.execute(RetryIdentity::None, other), has_capacity(3));
     assert_eq!(world.machine.locks_len(), 3, "nothing was taken");
 }
 
@@ -284,13 +287,13 @@ fn a_claim_may_mix_modes_and_permits_of_many_locks() {
 fn a_retry_of_a_resize_gets_its_answer() {
     let mut world = World::new();
     world.granted(RetryIdentity::None, take("p", permits(1, 3)));
-    let answer = world.ask(key(1), resize("p", 5));
+    let answer = world.execute(key(1), resize("p", 5));
     assert_eq!(answer, Answer::Resized { capacity: 5 });
-    world.ask(RetryIdentity::None, resize("p", 6));
-    assert_eq!(world.ask(key(1), resize("p", 5)), answer);
+    world.execute(RetryIdentity::None, resize("p", 6));
+    assert_eq!(world.execute(key(1), resize("p", 5)), answer);
     assert_eq!(modes(&world, "p"), [permits(1, 6)]);
     assert_eq!(
-        world.ask(key(1), resize("p", 7)),
+        world.execute(key(1), resize("p", 7)),
         Answer::Refused(Refusal::RequestIdReused)
     );
 }

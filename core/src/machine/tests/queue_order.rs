@@ -5,7 +5,7 @@ use crate::base::limits::PRIORITY_STEP;
 
 const WAIT_MS: u64 = 3_600_000;
 
-fn waits(name: &str) -> Operation {
+fn waiting_claim(name: &str) -> Operation {
     acquire(name, Exclusive, Lifetime::Static, WAIT_MS)
 }
 
@@ -22,15 +22,15 @@ fn a_priority_counts_as_having_come_earlier_and_no_more() {
         RetryIdentity::None,
         acquire("a", Exclusive, Lifetime::Static, 0),
     );
-    let (old, _) = world.queued(key(1), waits("a"));
+    let (old, _) = world.queued(key(1), waiting_claim("a"));
     world.ms += 2 * PRIORITY_STEP.as_millis() as u64;
-    let (new, _) = world.queued(key(2), waits("a"));
+    let (new, _) = world.queued(key(2), waiting_claim("a"));
     // Two steps of priority make the claim as old as the first one, which came earlier, and older
     // than the second.
-    let (two, position) = world.queued(key(3), urgent(2, waits("a")));
+    let (two, position) = world.queued(key(3), with_priority(2, waiting_claim("a")));
     assert_eq!(position, 2);
     assert_eq!(queue(&world, "a"), [old, two, new]);
-    let (three, position) = world.queued(key(4), urgent(3, waits("a")));
+    let (three, position) = world.queued(key(4), with_priority(3, waiting_claim("a")));
     assert_eq!(position, 1);
     assert_eq!(queue(&world, "a"), [three, old, two, new]);
     let priorities = world.inspect("a").waiters;
@@ -49,12 +49,12 @@ fn a_claim_that_has_waited_long_enough_is_not_overtaken() {
             RetryIdentity::None,
             acquire("a", Exclusive, Lifetime::Static, 0),
         );
-        let (old, _) = world.queued(key(1), waits("a"));
+        let (old, _) = world.queued(key(1), waiting_claim("a"));
         let overtaken = 9 * PRIORITY_STEP.as_millis() as u64;
         world.ms += overtaken - 1;
-        let (before, _) = world.queued(key(2), urgent(9, waits("a")));
+        let (before, _) = world.queued(key(2), with_priority(9, waiting_claim("a")));
         world.ms += 1;
-        let (after, _) = world.queued(key(3), urgent(9, waits("a")));
+        let (after, _) = world.queued(key(3), with_priority(9, waiting_claim("a")));
         assert_eq!(queue(&world, "a"), [before, old, after]);
     }
 }
@@ -64,11 +64,11 @@ fn a_claim_that_has_waited_long_enough_is_not_overtaken() {
 fn the_first_claim_does_not_wait_for_those_behind_it() {
     let mut world = World::new();
     world.granted(RetryIdentity::None, acquire("a", Shared, LEASE, 0));
-    world.queued(key(1), waits("a"));
+    world.queued(key(1), waiting_claim("a"));
     let shared = acquire("a", Shared, LEASE, 0);
-    let refused = world.ask(RetryIdentity::None, shared.clone());
+    let refused = world.execute(RetryIdentity::None, shared.clone());
     assert!(matches!(refused, Answer::Refused(Refusal::Held { .. })));
-    world.granted(RetryIdentity::None, urgent(1, shared));
+    world.granted(RetryIdentity::None, with_priority(1, shared));
 }
 
 /// The session got the lock past its own earlier claim. That claim would now wait for its own
@@ -80,10 +80,10 @@ fn a_claim_that_overtakes_one_of_its_own_session_ends_that_wait() {
     world.granted(RetryIdentity::None, acquire("a", Shared, LEASE, 0));
     let claim = |mode, wait_ms| reentrant(acquire("a", mode, Lifetime::Session, wait_ms));
     let (waits, _) = world.queued(numbered(session, 1, 0), claim(Exclusive, WAIT_MS));
-    let urgent = urgent(1, claim(Shared, 0));
+    let urgent = with_priority(1, claim(Shared, 0));
     world.granted(numbered(session, 2, 0), urgent);
-    let events = world.pass(0);
-    let ended = &ends(&events)[..];
+    let events = world.advance(0);
+    let ended = &ended_tickets(&events)[..];
     let refused = |answer: &Answer| matches!(answer, Answer::Refused(Refusal::NotCovered { .. }));
     assert!(
         matches!(ended, [(ticket, answer)] if *ticket == waits && refused(answer)),
@@ -96,14 +96,14 @@ fn a_position_is_how_many_are_before() {
     let mut world = World::new();
     let held = world.granted(RetryIdentity::None, lease("a"));
     let others: Vec<TicketId> = (1..4)
-        .map(|id| world.queued(key(id), waits("a")).0)
+        .map(|id| world.queued(key(id), waiting_claim("a")).0)
         .collect();
-    let (last, position) = world.queued(key(4), waits("a"));
+    let (last, position) = world.queued(key(4), waiting_claim("a"));
     assert_eq!(position, 4);
     // A claim in the middle leaves, and those behind it move up.
     let ticket = others[1];
-    world.told(key(5), Operation::Cancel { ticket });
-    let replayed = world.ask(key(4), waits("a"));
+    world.execute_with_events(key(5), Operation::Cancel { ticket });
+    let replayed = world.execute(key(4), waiting_claim("a"));
     let position = 3;
     assert_eq!(
         replayed,
@@ -113,12 +113,12 @@ fn a_position_is_how_many_are_before() {
         }
     );
     // A claim with an offer counts until it is granted.
-    world.told(RetryIdentity::None, release("a", held.fence));
-    assert_eq!(world.ask(key(4), waits("a")), replayed);
+    world.execute_with_events(RetryIdentity::None, release("a", held.fence));
+    assert_eq!(world.execute(key(4), waiting_claim("a")), replayed);
     let ticket = others[0];
-    world.told(RetryIdentity::None, Operation::Confirm { ticket });
+    world.execute_with_events(RetryIdentity::None, Operation::Confirm { ticket });
     let position = 2;
-    let replayed = world.ask(key(4), waits("a"));
+    let replayed = world.execute(key(4), waiting_claim("a"));
     assert_eq!(
         replayed,
         Answer::Queued {
@@ -133,7 +133,7 @@ fn a_position_is_how_many_are_before() {
 #[test]
 fn a_claim_that_would_deadlock_by_overtaking_is_refused() {
     let waits_for_both = |world: &mut World| {
-        let one = world.session_of(600_000, "one", false);
+        let one = world.session_with_threads(600_000, "one", false);
         world.granted(RetryIdentity::None, lease("a"));
         let held = acquire("b", Exclusive, Lifetime::Session, 0);
         world.granted(numbered(one, 1, 0), held);
@@ -148,10 +148,10 @@ fn a_claim_that_would_deadlock_by_overtaking_is_refused() {
         let both = waits_for_both(&mut world);
         let client = match threads {
             None => RetryIdentity::None,
-            Some(threads) => numbered(world.session_of(600_000, "two", threads), 1, 0),
+            Some(threads) => numbered(world.session_with_threads(600_000, "two", threads), 1, 0),
         };
         // Behind the waiting claim it would cause no deadlock.
-        let refused = world.ask(client, urgent(1, both.clone()));
+        let refused = world.execute(client, with_priority(1, both.clone()));
         let Answer::Refused(Refusal::Deadlock { by }) = refused else {
             panic!("{threads:?}: {refused:?}")
         };

@@ -1,10 +1,10 @@
 //! How many locks a user may have.
 
-use super::config::{configured, world};
+use super::config::{apply_change, world};
 use super::snapshots::WrittenSnapshot;
 use super::*;
 use crate::config::{Change, Enforcement, Quota, Right, Rule, UserQuota, Verb};
-use crate::protocol::key::locks_named;
+use crate::protocol::key::parse_pattern;
 use alloc::string::ToString;
 use core::num::NonZeroU32;
 
@@ -12,7 +12,7 @@ use core::num::NonZeroU32;
 fn allow(world: &mut World, user: &str, locks: &str, locks_max: u32) {
     let right = Right {
         verb: Verb::Lock,
-        locks: locks_named(locks).unwrap(),
+        locks: parse_pattern(locks).unwrap(),
         zone: Some(ZoneId::new(0)),
         quota: UserQuota {
             locks: NonZeroU32::new(locks_max),
@@ -23,7 +23,7 @@ fn allow(world: &mut World, user: &str, locks: &str, locks_max: u32) {
         user: user.into(),
         right,
     };
-    configured(world, Change::Allow(rule));
+    apply_change(world, Change::Allow(rule));
 }
 
 /// A cluster in which ann may have so many locks, and asks. Bob may have any number.
@@ -47,7 +47,7 @@ fn a_user_has_so_many_locks_held_and_waited_for() {
     world.principal = "ann";
     let wait = acquire("b", Exclusive, LEASE, 60_000);
     let (ticket, _) = world.queued(key(1), wait.clone());
-    let refused = world.ask(key(2), lease("c"));
+    let refused = world.execute(key(2), lease("c"));
     let text = "user ann may hold and wait for 2 locks at once in zone default; an admin can allow more: \
                 tenure user allow 'ann' 'lock LOCKS' --max-locks N";
     let Answer::Refused(refusal) = &refused else {
@@ -55,22 +55,22 @@ fn a_user_has_so_many_locks_held_and_waited_for() {
     };
     assert_eq!(refusal.to_string(), text);
     assert!(
-        is_full(&world.ask(RetryIdentity::None, wait)),
+        is_full(&world.execute(RetryIdentity::None, wait)),
         "to wait counts"
     );
     // Remembered, as other refusals are, by a server that opens the snapshot, too.
-    let written = WrittenSnapshot::of(&mut world.machine);
+    let written = WrittenSnapshot::from_machine(&mut world.machine);
     world.machine = written.restored(Limits::default(), 3).unwrap();
-    assert_eq!(world.ask(key(2), lease("c")), refused);
+    assert_eq!(world.execute(key(2), lease("c")), refused);
     // Others go on, and so does the user with what is given back.
     world.principal = "bob";
     world.granted(RetryIdentity::None, lease("c"));
     world.principal = "ann";
-    world.ask(RetryIdentity::None, release("a", held));
+    world.execute(RetryIdentity::None, release("a", held));
     world.granted(RetryIdentity::None, lease("d"));
-    world.told(RetryIdentity::None, Operation::Cancel { ticket });
+    world.execute_with_events(RetryIdentity::None, Operation::Cancel { ticket });
     world.granted(RetryIdentity::None, lease("e"));
-    assert!(is_full(&world.ask(RetryIdentity::None, lease("f"))));
+    assert!(is_full(&world.execute(RetryIdentity::None, lease("f"))));
 }
 
 /// The client believed the refusal. A copy of the request that was long on its way must not take the
@@ -79,11 +79,11 @@ fn a_user_has_so_many_locks_held_and_waited_for() {
 fn a_refused_claim_stays_refused_when_the_user_has_room_again() {
     let mut world = with_quota(1);
     let held = world.granted(RetryIdentity::None, lease("a")).fence;
-    assert!(is_full(&world.ask(key(1), lease("b"))));
-    world.ask(RetryIdentity::None, release("a", held));
+    assert!(is_full(&world.execute(key(1), lease("b"))));
+    world.execute(RetryIdentity::None, release("a", held));
     world.ms += 5_000;
-    assert!(is_full(&world.ask(key(1), lease("b"))));
-    assert!(world.machine.has_request(ZoneId::new(0), key(1)));
+    assert!(is_full(&world.execute(key(1), lease("b"))));
+    assert!(world.machine.is_known_request(ZoneId::new(0), key(1)));
     world.granted(key(2), lease("b"));
 }
 
@@ -98,8 +98,11 @@ fn expired_locks_take_no_room_from_a_later_claim() {
         world.granted(RetryIdentity::None, lease(name));
     }
     world.ms += 10_000;
-    assert_eq!(world.told(key(1), claim(&two, 0)).0, outdated);
-    let next = world.told(key(1), claim(&two, 0)).0;
+    assert_eq!(
+        world.execute_with_events(key(1), claim(&two, 0)).0,
+        outdated
+    );
+    let next = world.execute_with_events(key(1), claim(&two, 0)).0;
     assert!(matches!(next, Answer::Granted(_)), "{next:?}");
 }
 
@@ -121,12 +124,16 @@ fn expired_locks_and_sessions_take_no_room_in_their_zone() {
             ..Quota::default()
         };
         let name = "default".into();
-        configured(&mut world, Change::Zone { name, quota });
+        apply_change(&mut world, Change::Zone { name, quota });
         for taken in [lease("a"), lease("b"), open.clone(), open.clone()] {
-            world.told(RetryIdentity::None, taken);
+            world.execute_with_events(RetryIdentity::None, taken);
         }
         world.ms += 12_000;
-        let mut answers = (0..9).map(|_| world.told(RetryIdentity::None, operation.clone()).0);
+        let mut answers = (0..9).map(|_| {
+            world
+                .execute_with_events(RetryIdentity::None, operation.clone())
+                .0
+        });
         let answer = answers.find(|answer| *answer != Answer::Refused(Refusal::Outdated));
         let is_done = matches!(
             answer,
@@ -140,12 +147,12 @@ fn expired_locks_and_sessions_take_no_room_in_their_zone() {
 #[test]
 fn a_lost_lock_counts_until_others_can_have_it() {
     let mut world = with_quota(1);
-    world.granted(RetryIdentity::None, delayed(5_000, lease("a")));
-    world.pass(10_000);
-    let written = WrittenSnapshot::of(&mut world.machine);
+    world.granted(RetryIdentity::None, with_lock_delay(5_000, lease("a")));
+    world.advance(10_000);
+    let written = WrittenSnapshot::from_machine(&mut world.machine);
     world.machine = written.restored(Limits::default(), 3).unwrap();
-    assert!(is_full(&world.ask(RetryIdentity::None, lease("b"))));
-    world.pass(5_000);
+    assert!(is_full(&world.execute(RetryIdentity::None, lease("b"))));
+    world.advance(5_000);
     world.granted(RetryIdentity::None, lease("b"));
 }
 
@@ -180,7 +187,9 @@ fn a_claim_for_any_of_several_locks_leaves_out_those_for_which_its_user_has_too_
 fn a_claim_for_many_locks_needs_room_for_all_and_one_for_any_for_one() {
     let mut world = with_quota(2);
     let three = ["a", "b", "c"].map(|name| (name, Exclusive));
-    assert!(is_full(&world.ask(RetryIdentity::None, claim(&three, 0))));
+    assert!(is_full(
+        &world.execute(RetryIdentity::None, claim(&three, 0))
+    ));
     world.principal = "bob";
     let bobs = world.granted(RetryIdentity::None, claim(&three, 0));
     world.principal = "ann";
@@ -190,10 +199,10 @@ fn a_claim_for_many_locks_needs_room_for_all_and_one_for_any_for_one() {
     }
     world.queued(key(1), any.clone());
     world.queued(key(2), any.clone());
-    assert!(is_full(&world.ask(key(3), any)));
-    world.told(RetryIdentity::None, release("a", bobs.fence));
+    assert!(is_full(&world.execute(key(3), any)));
+    world.execute_with_events(RetryIdentity::None, release("a", bobs.fence));
     assert!(
-        is_full(&world.ask(RetryIdentity::None, lease("d"))),
+        is_full(&world.execute(RetryIdentity::None, lease("d"))),
         "an offered lock counts"
     );
 }
@@ -216,15 +225,15 @@ fn a_holder_above_a_lowered_quota_keeps_its_locks() {
     let wait = acquire("c", Exclusive, LEASE, 60_000);
     let (waits, _) = world.queued(numbered(session, 9, 0), wait);
     allow(&mut world, "ann", "*", 1);
-    let (_, events) = world.told(RetryIdentity::None, release("c", bobs.fence));
-    let ends = ends(&events);
+    let (_, events) = world.execute_with_events(RetryIdentity::None, release("c", bobs.fence));
+    let ends = ended_tickets(&events);
     assert!(
         matches!(&*ends, [(ticket, Answer::Granted(_))] if *ticket == waits),
         "what ann waited for, ann gets: {ends:?}"
     );
-    world.ask(RetryIdentity::None, release("a", fences[0]));
+    world.execute(RetryIdentity::None, release("a", fences[0]));
     assert!(
-        is_full(&world.ask(RetryIdentity::None, lease("a"))),
+        is_full(&world.execute(RetryIdentity::None, lease("a"))),
         "two are left"
     );
     allow(&mut world, "ann", "*", 3);
@@ -237,9 +246,11 @@ fn of_several_rules_for_a_lock_the_highest_number_counts() {
     let mut world = with_quota(1);
     allow(&mut world, "*", "jobs/*", 2);
     world.granted(RetryIdentity::None, lease("jobs/1"));
-    assert!(is_full(&world.ask(RetryIdentity::None, lease("a"))));
+    assert!(is_full(&world.execute(RetryIdentity::None, lease("a"))));
     world.granted(RetryIdentity::None, lease("jobs/2"));
-    assert!(is_full(&world.ask(RetryIdentity::None, lease("jobs/3"))));
+    assert!(is_full(
+        &world.execute(RetryIdentity::None, lease("jobs/3"))
+    ));
     world.principal = "bob";
     world.granted(RetryIdentity::None, lease("jobs/3"));
     world.principal = "root";
@@ -248,7 +259,7 @@ fn of_several_rules_for_a_lock_the_highest_number_counts() {
         world.granted(RetryIdentity::None, lease(name));
     }
     world.principal = "ann";
-    configured(&mut world, Change::Enforce(Enforcement::Warn));
+    apply_change(&mut world, Change::Enforce(Enforcement::Warn));
     world.granted(RetryIdentity::None, lease("a"));
 }
 
@@ -267,12 +278,12 @@ fn a_cluster_of_the_first_level_has_no_quotas() {
 fn disallow(world: &mut World, user: &str, locks: &str) {
     let right = Right {
         verb: Verb::Lock,
-        locks: locks_named(locks).unwrap(),
+        locks: parse_pattern(locks).unwrap(),
         zone: Some(ZoneId::new(0)),
         quota: UserQuota::NONE,
     };
     let user = user.into();
-    configured(world, Change::Disallow(Rule { user, right }));
+    apply_change(world, Change::Disallow(Rule { user, right }));
 }
 
 #[test]
@@ -289,12 +300,12 @@ fn a_claim_for_any_does_not_return_to_a_forbidden_lock() {
     world.principal = "ann";
     let (ticket, _) = world.queued(key(1), any);
     world.principal = "";
-    world.told(RetryIdentity::None, release("a", a));
+    world.execute_with_events(RetryIdentity::None, release("a", a));
     disallow(&mut world, "ann", "b");
-    world.pass(limits::ANSWER_MS);
-    world.told(RetryIdentity::None, lease("a"));
-    world.told(RetryIdentity::None, release("b", b));
-    world.told(RetryIdentity::None, Operation::Confirm { ticket });
+    world.advance(limits::ANSWER_MS);
+    world.execute_with_events(RetryIdentity::None, lease("a"));
+    world.execute_with_events(RetryIdentity::None, release("b", b));
+    world.execute_with_events(RetryIdentity::None, Operation::Confirm { ticket });
     assert!(world.inspect("b").holders.is_empty());
 }
 
@@ -306,9 +317,9 @@ fn a_removed_right_costs_no_other_user_its_turn() {
     world.queued(key(1), wait());
     world.principal = "bob";
     let (ticket, _) = world.queued(key(2), wait());
-    world.told(RetryIdentity::None, release("a", held));
+    world.execute_with_events(RetryIdentity::None, release("a", held));
     disallow(&mut world, "ann", "*");
-    let events = world.pass(1);
+    let events = world.advance(1);
     assert!(events.contains(&Event::Offered { ticket }), "{events:?}");
 }
 
@@ -321,7 +332,7 @@ fn an_offer_that_loses_its_right_keeps_the_queue_in_order() {
     world.queued(key(1), wait());
     world.principal = "ann";
     world.queued(key(2), wait());
-    world.told(RetryIdentity::None, release("a", held));
+    world.execute_with_events(RetryIdentity::None, release("a", held));
     disallow(&mut world, "ann", "*");
     assert!(world.machine.audit().is_ok());
 }

@@ -4,7 +4,7 @@ use super::*;
 use crate::protocol::answer;
 
 /// A re-entrant claim for these keys.
-fn again(names: &[(&str, Mode)], wait_ms: u64) -> Operation {
+fn reentrant_claim(names: &[(&str, Mode)], wait_ms: u64) -> Operation {
     let mut operation = claim(names, wait_ms);
     if let Operation::Acquire(acquire) = &mut operation {
         acquire.life = Lifetime::Session;
@@ -20,7 +20,7 @@ fn release_all(name: &str, fence: Fence) -> Operation {
     }
 }
 
-fn left(fence: Fence, entered: u32) -> Answer {
+fn released(fence: Fence, entered: u32) -> Answer {
     Answer::Released {
         fence,
         already: false,
@@ -43,8 +43,14 @@ fn not_covered(fence: Fence, mode: Mode) -> Answer {
 fn a_session_enters_again_and_leaves_as_often() {
     let mut world = World::new();
     let session = world.session(100_000, "");
-    let first = world.granted(numbered(session, 1, 0), again(&[("a", Exclusive)], 0));
-    let second = world.granted(numbered(session, 2, 0), again(&[("a", Exclusive)], 0));
+    let first = world.granted(
+        numbered(session, 1, 0),
+        reentrant_claim(&[("a", Exclusive)], 0),
+    );
+    let second = world.granted(
+        numbered(session, 2, 0),
+        reentrant_claim(&[("a", Exclusive)], 0),
+    );
     assert_eq!((first.entered, second.entered), (1, 2));
     let expected = Granted {
         entered: 2,
@@ -54,12 +60,12 @@ fn a_session_enters_again_and_leaves_as_often() {
     assert_eq!(world.inspect("a").holders[0].entered, 2);
 
     let fence = first.fence;
-    let once = world.ask(numbered(session, 3, 0), release("a", fence));
-    assert_eq!(once, left(fence, 1));
-    let refused = world.ask(RetryIdentity::None, lease("a"));
+    let once = world.execute(numbered(session, 3, 0), release("a", fence));
+    assert_eq!(once, released(fence, 1));
+    let refused = world.execute(RetryIdentity::None, lease("a"));
     assert_eq!(refused, Answer::Refused(held_by(fence, Exclusive)));
-    let last = world.ask(numbered(session, 4, 0), release("a", fence));
-    assert_eq!(last, left(fence, 0));
+    let last = world.execute(numbered(session, 4, 0), release("a", fence));
+    assert_eq!(last, released(fence, 0));
     assert!(world.granted(RetryIdentity::None, lease("a")).fence > fence);
 }
 
@@ -67,15 +73,15 @@ fn a_session_enters_again_and_leaves_as_often() {
 fn a_retry_neither_enters_twice_nor_leaves_twice() {
     let mut world = World::new();
     let session = world.session(100_000, "");
-    let claim = || again(&[("a", Exclusive)], 0);
+    let claim = || reentrant_claim(&[("a", Exclusive)], 0);
     let fence = world.granted(numbered(session, 1, 0), claim()).fence;
     for replayed in [false, true, true] {
         let grant = world.granted(numbered(session, 2, 0), claim());
         assert_eq!((grant.entered, grant.replayed), (2, replayed));
     }
     for _ in 0..2 {
-        let answer = world.ask(numbered(session, 3, 0), release("a", fence));
-        assert_eq!(answer, left(fence, 1));
+        let answer = world.execute(numbered(session, 3, 0), release("a", fence));
+        assert_eq!(answer, released(fence, 1));
     }
     assert_eq!(world.inspect("a").holders[0].entered, 1);
 }
@@ -84,17 +90,20 @@ fn a_retry_neither_enters_twice_nor_leaves_twice() {
 fn only_a_release_that_is_known_again_counts_down() {
     let mut world = World::new();
     let session = world.session(100_000, "");
-    let claim = || again(&[("a", Exclusive)], 0);
+    let claim = || reentrant_claim(&[("a", Exclusive)], 0);
     let fence = world.granted(numbered(session, 1, 0), claim()).fence;
     world.granted(numbered(session, 2, 0), claim());
-    let unknown = world.ask(RetryIdentity::None, release("a", fence));
+    let unknown = world.execute(RetryIdentity::None, release("a", fence));
     assert!(matches!(unknown, Answer::Refused(Refusal::Invalid { .. })));
     assert_eq!(world.inspect("a").holders[0].entered, 2);
-    assert_eq!(world.ask(key(1), release("a", fence)), left(fence, 1));
+    assert_eq!(
+        world.execute(key(1), release("a", fence)),
+        released(fence, 1)
+    );
     // The last release cannot take effect twice, so it needs no key.
     assert_eq!(
-        world.ask(RetryIdentity::None, release("a", fence)),
-        left(fence, 0)
+        world.execute(RetryIdentity::None, release("a", fence)),
+        released(fence, 0)
     );
 }
 
@@ -102,11 +111,11 @@ fn only_a_release_that_is_known_again_counts_down() {
 fn one_release_of_all_ends_it() {
     let mut world = World::new();
     let session = world.session(100_000, "");
-    let claim = || again(&[("a", Exclusive)], 0);
+    let claim = || reentrant_claim(&[("a", Exclusive)], 0);
     let fence = world.granted(numbered(session, 1, 0), claim()).fence;
     world.granted(numbered(session, 2, 0), claim());
-    let answer = world.ask(RetryIdentity::None, release_all("a", fence));
-    assert_eq!(answer, left(fence, 0));
+    let answer = world.execute(RetryIdentity::None, release_all("a", fence));
+    assert_eq!(answer, released(fence, 0));
     assert_eq!(world.inspect("a").holders, []);
 }
 
@@ -116,12 +125,18 @@ fn both_claims_say_that_they_are_reentrant() {
     let session = world.session(100_000, "");
     let plain = |name| acquire(name, Exclusive, Lifetime::Session, 0);
     let a = world.granted(numbered(session, 1, 0), plain("a"));
-    let b = world.granted(numbered(session, 2, 0), again(&[("b", Exclusive)], 0));
+    let b = world.granted(
+        numbered(session, 2, 0),
+        reentrant_claim(&[("b", Exclusive)], 0),
+    );
     let held = |fence| Answer::Refused(held_by(fence, Exclusive));
-    let unasked = world.ask(numbered(session, 3, 0), again(&[("a", Exclusive)], 0));
+    let unasked = world.execute(
+        numbered(session, 3, 0),
+        reentrant_claim(&[("a", Exclusive)], 0),
+    );
     assert_eq!(unasked, held(a.fence));
     assert_eq!(
-        world.ask(numbered(session, 4, 0), plain("b")),
+        world.execute(numbered(session, 4, 0), plain("b")),
         held(b.fence)
     );
 }
@@ -131,9 +146,12 @@ fn another_session_waits() {
     let mut world = World::new();
     let (one, other) = (world.session(100_000, ""), world.session(100_000, ""));
     let fence = world
-        .granted(numbered(one, 1, 0), again(&[("a", Exclusive)], 0))
+        .granted(numbered(one, 1, 0), reentrant_claim(&[("a", Exclusive)], 0))
         .fence;
-    let refused = world.ask(numbered(other, 1, 0), again(&[("a", Exclusive)], 0));
+    let refused = world.execute(
+        numbered(other, 1, 0),
+        reentrant_claim(&[("a", Exclusive)], 0),
+    );
     assert_eq!(refused, Answer::Refused(held_by(fence, Exclusive)));
 }
 
@@ -142,20 +160,23 @@ fn a_part_of_it_or_a_weaker_mode_is_covered() {
     let mut world = World::new();
     let session = world.session(100_000, "");
     let whole = [("a", Mode::ProtectedWrite), ("b", Shared)];
-    let grant = world.granted(numbered(session, 1, 0), again(&whole, 0));
+    let grant = world.granted(numbered(session, 1, 0), reentrant_claim(&whole, 0));
     let covered = [
         [("a", Mode::ConcurrentWrite), ("b", Mode::ConcurrentRead)],
         [("a", Shared), ("b", Mode::Null)],
     ];
     for (seq, names) in (2..).zip(covered) {
-        let entered = world.granted(numbered(session, seq, 0), again(&names, 0));
+        let entered = world.granted(numbered(session, seq, 0), reentrant_claim(&names, 0));
         assert_eq!(
             entered.parts, grant.parts,
             "what is held, not what was asked"
         );
         assert_eq!(u64::from(entered.entered), seq);
     }
-    let part = world.granted(numbered(session, 4, 0), again(&[("b", Shared)], 0));
+    let part = world.granted(
+        numbered(session, 4, 0),
+        reentrant_claim(&[("b", Shared)], 0),
+    );
     assert_eq!((part.fence, part.entered), (grant.fence, 4));
 }
 
@@ -165,15 +186,15 @@ fn what_is_not_covered_is_refused_instead_of_waiting_for_itself() {
     let session = world.session(100_000, "");
     let shared = [("a", Shared)];
     let fence = world
-        .granted(numbered(session, 1, 0), again(&shared, 0))
+        .granted(numbered(session, 1, 0), reentrant_claim(&shared, 0))
         .fence;
     let stronger = [
-        again(&[("a", Exclusive)], 60_000),
-        again(&[("a", Mode::ConcurrentWrite)], 60_000),
-        again(&[("a", Shared), ("b", Shared)], 60_000),
+        reentrant_claim(&[("a", Exclusive)], 60_000),
+        reentrant_claim(&[("a", Mode::ConcurrentWrite)], 60_000),
+        reentrant_claim(&[("a", Shared), ("b", Shared)], 60_000),
     ];
     for (seq, operation) in (2..).zip(stronger) {
-        let answer = world.ask(numbered(session, seq, 0), operation);
+        let answer = world.execute(numbered(session, seq, 0), operation);
         assert_eq!(answer, not_covered(fence, Shared));
     }
     assert_eq!(world.inspect("a").holders[0].entered, 1);
@@ -187,11 +208,11 @@ fn a_waiter_reenters_when_its_session_gets_the_lock() {
     let held = world.granted(RetryIdentity::None, lease("a")).fence;
     let mut tickets = alloc::vec![];
     for (seq, mode) in [(1, Exclusive), (2, Shared)] {
-        let operation = again(&[("a", mode)], 60_000);
+        let operation = reentrant_claim(&[("a", mode)], 60_000);
         tickets.push(world.queued(numbered(session, seq, 0), operation).0);
     }
-    let (_, events) = world.told(RetryIdentity::None, release("a", held));
-    let ends = ends(&events);
+    let (_, events) = world.execute_with_events(RetryIdentity::None, release("a", held));
+    let ends = ended_tickets(&events);
     let entered = ends.iter().map(|(ticket, answer)| match answer {
         Answer::Granted(grant) => (*ticket, grant.fence, grant.entered),
         other => panic!("{other:?}"),
@@ -206,13 +227,16 @@ fn a_waiter_for_a_stronger_mode_than_its_session_got_is_refused() {
     let mut world = World::new();
     let session = world.session(100_000, "");
     let held = world.granted(RetryIdentity::None, lease("a")).fence;
-    world.queued(numbered(session, 1, 0), again(&[("a", Shared)], 60_000));
-    let stronger = again(&[("a", Exclusive)], 60_000);
+    world.queued(
+        numbered(session, 1, 0),
+        reentrant_claim(&[("a", Shared)], 60_000),
+    );
+    let stronger = reentrant_claim(&[("a", Exclusive)], 60_000);
     let (ticket, _) = world.queued(numbered(session, 2, 0), stronger);
-    let (_, events) = world.told(RetryIdentity::None, release("a", held));
+    let (_, events) = world.execute_with_events(RetryIdentity::None, release("a", held));
     let fence = Fence::new(held.get() + 1);
     let refused = (ticket, not_covered(fence, Shared));
-    assert_eq!(ends(&events)[1], refused);
+    assert_eq!(ended_tickets(&events)[1], refused);
 }
 
 #[test]
@@ -220,14 +244,14 @@ fn a_reentrant_claim_does_not_overtake_another_client() {
     let mut world = World::new();
     let session = world.session(100_000, "");
     let held = world.granted(RetryIdentity::None, lease("a")).fence;
-    let claim = || again(&[("a", Exclusive)], 60_000);
+    let claim = || reentrant_claim(&[("a", Exclusive)], 60_000);
     world.queued(numbered(session, 1, 0), claim());
     let (bob, _) = world.queued(key(1), acquire("a", Exclusive, LEASE, 60_000));
     world.queued(numbered(session, 2, 0), claim());
-    let (_, events) = world.told(RetryIdentity::None, release("a", held));
-    assert_eq!(ends(&events).len(), 1);
+    let (_, events) = world.execute_with_events(RetryIdentity::None, release("a", held));
+    assert_eq!(ended_tickets(&events).len(), 1);
     let fence = Fence::new(held.get() + 1);
-    let (_, events) = world.told(RetryIdentity::None, release_all("a", fence));
+    let (_, events) = world.execute_with_events(RetryIdentity::None, release_all("a", fence));
     assert!(events.contains(&Event::Offered { ticket: bob }));
 }
 
@@ -235,11 +259,11 @@ fn a_reentrant_claim_does_not_overtake_another_client() {
 fn the_end_of_its_session_ends_it_however_often_it_was_entered() {
     let mut world = World::new();
     let session = world.session(1_000, "");
-    let claim = || again(&[("a", Exclusive), ("b", Shared)], 0);
+    let claim = || reentrant_claim(&[("a", Exclusive), ("b", Shared)], 0);
     for seq in 1..=3 {
         world.granted(numbered(session, seq, 0), claim());
     }
-    let events = world.pass(2_000);
+    let events = world.advance(2_000);
     let lost = events
         .iter()
         .filter(|event| matches!(event, Event::Lost { .. }));
@@ -258,12 +282,12 @@ fn a_grant_is_entered_only_so_often() {
     };
     let mut world = World::with_limits(limits);
     let session = world.session(100_000, "");
-    let claim = || again(&[("a", Exclusive)], 60_000);
+    let claim = || reentrant_claim(&[("a", Exclusive)], 60_000);
     for seq in 1..=2 {
         world.granted(numbered(session, seq, 0), claim());
     }
     let what = answer::Table::Entries;
-    let refused = world.ask(numbered(session, 3, 0), claim());
+    let refused = world.execute(numbered(session, 3, 0), claim());
     assert_eq!(refused, Answer::Refused(Refusal::Quota { what }));
     assert_eq!(world.inspect("a").holders[0].entered, 2);
 }
@@ -273,12 +297,12 @@ fn permits_and_leases_are_never_reentrant() {
     let mut world = World::new();
     let session = world.session(100_000, "");
     let permits = Mode::Permits { n: 1, capacity: 3 };
-    let mut leased = again(&[("a", Exclusive)], 0);
+    let mut leased = reentrant_claim(&[("a", Exclusive)], 0);
     if let Operation::Acquire(acquire) = &mut leased {
         acquire.life = LEASE;
     }
-    for (seq, operation) in [(1, again(&[("a", permits)], 0)), (2, leased)] {
-        let answer = world.ask(numbered(session, seq, 0), operation);
+    for (seq, operation) in [(1, reentrant_claim(&[("a", permits)], 0)), (2, leased)] {
+        let answer = world.execute(numbered(session, seq, 0), operation);
         assert!(matches!(answer, Answer::Refused(Refusal::Invalid { .. })));
     }
     assert_eq!(world.machine.grants_len(), 0);

@@ -15,7 +15,8 @@ impl World {
             renewal,
             ..Validity::ALWAYS
         };
-        let answer = self.valid(validity, RetryIdentity::None, renew("a", fence, ttl_ms));
+        let answer =
+            self.execute_with_validity(validity, RetryIdentity::None, renew("a", fence, ttl_ms));
         let Answer::Renewed {
             renewal,
             remaining_ms,
@@ -68,14 +69,14 @@ fn a_renewal_that_keeps_the_end_still_outdates_a_delayed_one() {
 
 #[test]
 fn a_lease_from_before_the_rise_of_the_level_cannot_be_named_by_its_grant() {
-    let mut world = World::at(Level::IN_TIME, Limits::default());
+    let mut world = World::at_level(Level::IN_TIME, Limits::default());
     let fence = world.granted(RetryIdentity::None, lease("a")).fence;
     assert_eq!(
         world.renew_after(fence, Some(60_000), None),
         (None, None, 60_000)
     );
     let level = Level::SENDER_TIME.get();
-    world.entry(
+    world.apply_entry(
         EntryKind::Batch,
         &[log_codec::encode_notice(LevelNotice::Rise { level })],
     );
@@ -85,7 +86,7 @@ fn a_lease_from_before_the_rise_of_the_level_cannot_be_named_by_its_grant() {
 
 #[test]
 fn at_the_second_level_a_renewal_shortens_the_end_that_it_names() {
-    let mut world = World::at(Level::IN_TIME, Limits::default());
+    let mut world = World::at_level(Level::IN_TIME, Limits::default());
     let fence = world.granted(RetryIdentity::None, lease("a")).fence;
     let end = world.machine.stamp().plus(Duration::from_secs(10));
     for (follows, left) in [(ClusterTime::ZERO, 10_000), (end, 500)] {
@@ -93,7 +94,7 @@ fn at_the_second_level_a_renewal_shortens_the_end_that_it_names() {
             follows: Some(follows),
             ..Validity::ALWAYS
         };
-        world.valid(validity, RetryIdentity::None, renew("a", fence, Some(500)));
+        world.execute_with_validity(validity, RetryIdentity::None, renew("a", fence, Some(500)));
         assert_eq!(world.time_left(), left);
     }
 }

@@ -13,7 +13,7 @@ fn connected() -> (World, SessionId) {
         threads: true,
         grace_ms: Some(2_000),
     };
-    let Answer::SessionOpened { session, .. } = world.ask(RetryIdentity::None, open) else {
+    let Answer::SessionOpened { session, .. } = world.execute(RetryIdentity::None, open) else {
         panic!("it opens")
     };
     let held = acquire("a", Exclusive, Lifetime::Session, 0);
@@ -23,9 +23,9 @@ fn connected() -> (World, SessionId) {
 
 /// Applies an operation that a server sends by itself. Returns the session's remaining time in
 /// milliseconds.
-fn say(world: &mut World, node: u64, operation: Operation) -> u64 {
+fn apply_server_report(world: &mut World, node: u64, operation: Operation) -> u64 {
     world.node = node;
-    match world.ask(RetryIdentity::None, operation) {
+    match world.execute(RetryIdentity::None, operation) {
         Answer::KeptAlive { ttl_ms, .. } => ttl_ms,
         other => panic!("{other:?}"),
     }
@@ -38,11 +38,14 @@ fn is_held(world: &World) -> bool {
 #[test]
 fn a_session_ends_soon_after_its_last_connection() {
     let (mut world, session) = connected();
-    world.pass(1_000);
-    assert_eq!(say(&mut world, 1, Operation::Detach { session }), 2_000);
-    world.pass(1_999);
+    world.advance(1_000);
+    assert_eq!(
+        apply_server_report(&mut world, 1, Operation::Detach { session }),
+        2_000
+    );
+    world.advance(1_999);
     assert!(is_held(&world));
-    let ended = world.pass(1);
+    let ended = world.advance(1);
     assert!(ended.contains(&Event::SessionExpired { session }));
     assert!(!is_held(&world));
 }
@@ -50,15 +53,15 @@ fn a_session_ends_soon_after_its_last_connection() {
 #[test]
 fn it_is_enough_to_be_connected_to_one_server() {
     let (mut world, session) = connected();
-    world.pass(1_000);
-    say(&mut world, 2, Operation::KeepAlive { session });
-    say(&mut world, 1, Operation::Detach { session });
-    world.pass(30_000);
+    world.advance(1_000);
+    apply_server_report(&mut world, 2, Operation::KeepAlive { session });
+    apply_server_report(&mut world, 1, Operation::Detach { session });
+    world.advance(30_000);
     assert!(is_held(&world));
     // Server 3 never had a connection of the session.
-    say(&mut world, 3, Operation::Detach { session });
-    say(&mut world, 2, Operation::Detach { session });
-    world.pass(2_000);
+    apply_server_report(&mut world, 3, Operation::Detach { session });
+    apply_server_report(&mut world, 2, Operation::Detach { session });
+    world.advance(2_000);
     assert!(!is_held(&world));
 }
 
@@ -67,19 +70,19 @@ fn it_is_enough_to_be_connected_to_one_server() {
 fn what_a_server_said_before_ends_nothing_later() {
     let (mut world, session) = connected();
     world.seq += 10;
-    say(&mut world, 1, Operation::KeepAlive { session });
+    apply_server_report(&mut world, 1, Operation::KeepAlive { session });
     let now = core::mem::replace(&mut world.seq, 7);
-    say(&mut world, 1, Operation::Detach { session });
+    apply_server_report(&mut world, 1, Operation::Detach { session });
     world.seq = now;
-    world.pass(30_000);
+    world.advance(30_000);
     assert!(is_held(&world));
     // A late keep-alive does not count either if the connection was lost after it.
     world.seq += 10;
-    say(&mut world, 1, Operation::Detach { session });
+    apply_server_report(&mut world, 1, Operation::Detach { session });
     world.seq -= 5;
-    say(&mut world, 1, Operation::KeepAlive { session });
+    apply_server_report(&mut world, 1, Operation::KeepAlive { session });
     world.seq += 5;
-    world.pass(2_000);
+    world.advance(2_000);
     assert!(!is_held(&world));
 }
 
@@ -89,12 +92,12 @@ fn what_a_server_said_before_ends_nothing_later() {
 fn a_keep_alive_from_before_the_end_of_its_connection_does_not_count() {
     let (mut world, session) = connected();
     world.seq += 10;
-    say(&mut world, 2, Operation::Detach { session });
+    apply_server_report(&mut world, 2, Operation::Detach { session });
     let now = core::mem::replace(&mut world.seq, 7);
-    say(&mut world, 2, Operation::KeepAlive { session });
+    apply_server_report(&mut world, 2, Operation::KeepAlive { session });
     world.seq = now;
-    say(&mut world, 1, Operation::Detach { session });
-    world.pass(2_000);
+    apply_server_report(&mut world, 1, Operation::Detach { session });
+    world.advance(2_000);
     assert!(!is_held(&world));
 }
 
@@ -102,18 +105,18 @@ fn a_keep_alive_from_before_the_end_of_its_connection_does_not_count() {
 #[test]
 fn without_a_report_a_session_lives_for_its_ttl() {
     let (mut world, _) = connected();
-    world.pass(TTL_MS - 1);
+    world.advance(TTL_MS - 1);
     assert!(is_held(&world));
-    world.pass(1);
+    world.advance(1);
     assert!(!is_held(&world));
 }
 
 #[test]
 fn only_servers_report_connections() {
     let (mut world, session) = connected();
-    let said = world.ask(key(1), Operation::Detach { session });
+    let said = world.execute(key(1), Operation::Detach { session });
     assert!(matches!(said, Answer::Refused(Refusal::Invalid { .. })));
     let other = world.session(TTL_MS, "");
-    let left = say(&mut world, 1, Operation::Detach { session: other });
+    let left = apply_server_report(&mut world, 1, Operation::Detach { session: other });
     assert_eq!(left, TTL_MS, "the session does not depend on connections");
 }

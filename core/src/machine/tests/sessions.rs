@@ -21,12 +21,12 @@ fn a_session_lives_by_its_keep_alives_and_its_locks_with_it() {
         taken: alloc::vec![],
     };
     assert_eq!(
-        world.ask(RetryIdentity::None, Operation::KeepAlive { session }),
+        world.execute(RetryIdentity::None, Operation::KeepAlive { session }),
         alive
     );
-    assert_eq!(world.pass(999), []);
+    assert_eq!(world.advance(999), []);
     assert_eq!(
-        world.pass(1),
+        world.advance(1),
         [
             Event::SessionExpired { session },
             Event::Lost {
@@ -40,10 +40,10 @@ fn a_session_lives_by_its_keep_alives_and_its_locks_with_it() {
     );
     let gone = Answer::Refused(Refusal::SessionGone);
     assert_eq!(
-        world.ask(RetryIdentity::None, Operation::KeepAlive { session }),
+        world.execute(RetryIdentity::None, Operation::KeepAlive { session }),
         gone
     );
-    assert_eq!(world.ask(numbered(session, 2, 0), lease("b")), gone);
+    assert_eq!(world.execute(numbered(session, 2, 0), lease("b")), gone);
     assert!(!world.machine.has_session(ZoneId::new(0), session));
 }
 
@@ -64,13 +64,14 @@ fn closing_a_session_is_no_loss() {
         numbered(other, 1, 0),
         acquire("a", Exclusive, Lifetime::Session, 5000),
     );
-    let (answer, events) = world.told(numbered(session, 3, 0), Operation::CloseSession { session });
+    let (answer, events) =
+        world.execute_with_events(numbered(session, 3, 0), Operation::CloseSession { session });
     assert_eq!(answer, Answer::SessionClosed { session });
-    let ends = ends(&events);
+    let ends = ended_tickets(&events);
     assert_eq!(ends.len(), events.len(), "nothing is lost");
     assert_eq!(ends[0].0, next);
     assert_eq!(ends[1], (ticket, Answer::Refused(Refusal::Cancelled)));
-    let again = world.ask(RetryIdentity::None, Operation::CloseSession { session });
+    let again = world.execute(RetryIdentity::None, Operation::CloseSession { session });
     assert_eq!(again, Answer::Refused(Refusal::SessionGone));
     assert_eq!(world.inspect("b").holders[0].fence, held);
     world.session(9000, "x");
@@ -87,13 +88,13 @@ fn an_identifier_has_one_live_session() {
     };
     let first = world.session(1000, "web-1");
     assert_eq!(
-        world.ask(RetryIdentity::None, open()),
+        world.execute(RetryIdentity::None, open()),
         Answer::Refused(Refusal::IdentifierInUse)
     );
     world.session(1000, "");
     world.session(1000, "");
     world.ms += 1000;
-    let (answer, events) = world.told(RetryIdentity::None, open());
+    let (answer, events) = world.execute_with_events(RetryIdentity::None, open());
     assert!(matches!(answer, Answer::SessionOpened { session, .. } if session != first));
     assert!(events.contains(&Event::SessionExpired { session: first }));
 }
@@ -105,7 +106,7 @@ fn users_choose_identifiers_independently() {
     let anns = world.session(60_000, "web-1");
     world.principal = "bob";
     let bobs = world.session(60_000, "web-1");
-    let written = WrittenSnapshot::of(&mut world.machine);
+    let written = WrittenSnapshot::from_machine(&mut world.machine);
     world.machine = written.restored(Limits::default(), 7).unwrap();
     assert_eq!(world.machine.audit(), Ok(()));
     for (user, session) in [("ann", anns), ("bob", bobs)] {
@@ -116,9 +117,9 @@ fn users_choose_identifiers_independently() {
             threads: false,
             grace_ms: None,
         };
-        let refused = world.ask(RetryIdentity::None, open);
+        let refused = world.execute(RetryIdentity::None, open);
         assert_eq!(refused, Answer::Refused(Refusal::IdentifierInUse));
-        world.told(RetryIdentity::None, Operation::CloseSession { session });
+        world.execute_with_events(RetryIdentity::None, Operation::CloseSession { session });
         world.session(60_000, "web-1");
     }
 }
@@ -128,7 +129,7 @@ fn a_lease_outlives_the_session_that_asked_for_it() {
     let mut world = World::new();
     let session = world.session(1000, "");
     let grant = world.granted(numbered(session, 1, 0), lease("a"));
-    assert_eq!(world.pass(1000), [Event::SessionExpired { session }]);
+    assert_eq!(world.advance(1000), [Event::SessionExpired { session }]);
     assert_eq!(world.inspect("a").holders[0].fence, grant.fence);
 }
 
@@ -148,8 +149,8 @@ fn the_limit_of_sessions_is_an_answer() {
     let full = Answer::Refused(Refusal::Quota {
         what: answer::Table::Sessions,
     });
-    assert_eq!(world.ask(RetryIdentity::None, open), full);
-    world.told(RetryIdentity::None, Operation::CloseSession { session });
+    assert_eq!(world.execute(RetryIdentity::None, open), full);
+    world.execute_with_events(RetryIdentity::None, Operation::CloseSession { session });
     world.session(1000, "");
 }
 
@@ -169,10 +170,10 @@ fn sessions_are_listed_with_their_contents() {
     let (first, _) = world.queued(numbered(all[0], 1, 0), waits.clone());
     let (second, _) = world.queued(numbered(all[0], 2, 0), waits);
     let session = world.session(500, "host-4");
-    assert_eq!(world.pass(10_000), [Event::SessionExpired { session }]);
+    assert_eq!(world.advance(10_000), [Event::SessionExpired { session }]);
 
     let there = world.machine.sessions_after(zone, SessionId::default());
-    let named = |id| (id, world.machine.identifier_of(zone, id).unwrap());
+    let named = |id| (id, world.machine.session_identifier(zone, id).unwrap());
     let there: Vec<_> = there.map(named).collect();
     let names = names.map(str::as_bytes);
     assert_eq!(there, all.into_iter().zip(names).collect::<Vec<_>>());
@@ -199,9 +200,9 @@ fn a_session_shows_the_time_since_its_last_keep_alive() {
         let view = world.machine.session_view(zone, session, now).unwrap();
         view.last_heard_ms
     };
-    world.pass(7000);
+    world.advance(7000);
     assert_eq!(last_heard_ms(&world), Some(7000));
-    world.ask(RetryIdentity::None, Operation::KeepAlive { session });
-    world.pass(2000);
+    world.execute(RetryIdentity::None, Operation::KeepAlive { session });
+    world.advance(2000);
     assert_eq!(last_heard_ms(&world), Some(2000));
 }

@@ -4,7 +4,7 @@ use super::snapshot::{RestoreError, SnapshotRestorer, SnapshotSlice};
 use super::workload::{Choice, Workload, entries, limits};
 use super::*;
 use crate::base::ids::SnapshotId;
-use crate::base::test_cases::sample;
+use crate::base::test_cases::sample_cases;
 use alloc::vec;
 use proptest::prelude::*;
 
@@ -24,11 +24,11 @@ pub(super) struct WrittenSnapshot {
 
 impl WrittenSnapshot {
     /// Writes the next slice. Returns false when the snapshot is complete.
-    fn go_on(&mut self, machine: &mut Machine, records_max: usize) -> bool {
-        match machine.snapshot_slice(records_max) {
+    fn write_slice(&mut self, machine: &mut Machine, records_max: usize) -> bool {
+        match machine.write_snapshot_slice(records_max) {
             Some(SnapshotSlice::More) => true,
             Some(SnapshotSlice::Chunk { slot, index, bytes }) => {
-                assert_eq!(Some(slot), machine.snapshot_open());
+                assert_eq!(Some(slot), machine.snapshot_in_progress());
                 assert_eq!(index as usize, self.chunks.len());
                 assert!(!bytes.is_empty() && bytes.len() <= machine.limits.snapshot_chunk_bytes);
                 self.chunks.push(bytes);
@@ -36,7 +36,7 @@ impl WrittenSnapshot {
             }
             Some(SnapshotSlice::Done { id, chunks }) => {
                 assert_eq!(chunks as usize, self.chunks.len());
-                assert_eq!(machine.snapshot_open(), None);
+                assert_eq!(machine.snapshot_in_progress(), None);
                 self.id = Some(id);
                 false
             }
@@ -45,10 +45,10 @@ impl WrittenSnapshot {
     }
 
     /// Writes a whole snapshot.
-    pub(super) fn of(machine: &mut Machine) -> Self {
+    pub(super) fn from_machine(machine: &mut Machine) -> Self {
         let mut written = Self::default();
-        machine.open_snapshot();
-        while written.go_on(machine, 100) {}
+        machine.begin_snapshot();
+        while written.write_slice(machine, 100) {}
         written
     }
 
@@ -60,7 +60,7 @@ impl WrittenSnapshot {
     pub(super) fn restored(&self, limits: Limits, seed: u64) -> Result<Machine, RestoreError> {
         let mut restore = SnapshotRestorer::new(self.id.unwrap(), limits, Seed::new(seed));
         let mut chunks = self.chunks.iter();
-        chunks.try_for_each(|chunk| restore.chunk(chunk))?;
+        chunks.try_for_each(|chunk| restore.read_chunk(chunk))?;
         restore.finish()
     }
 }
@@ -73,12 +73,12 @@ pub(super) fn restored(
 ) -> Result<Machine, RestoreError> {
     let mut restore = SnapshotRestorer::new(id, limits, Seed::new(seed));
     let mut chunks = bytes.chunks(CHUNK_BYTES);
-    chunks.try_for_each(|chunk| restore.chunk(chunk))?;
+    chunks.try_for_each(|chunk| restore.read_chunk(chunk))?;
     restore.finish()
 }
 
 /// Applies the last entry of `load` to another machine, and checks that both do the same.
-fn follow(load: &Workload, machine: &mut Machine) -> Result<(), TestCaseError> {
+fn replay_last_entry(load: &Workload, machine: &mut Machine) -> Result<(), TestCaseError> {
     let mut events = vec![];
     let slot = machine.applied().next();
     machine.apply(slot, load.entry.as_ref().unwrap(), &mut events);
@@ -93,32 +93,32 @@ type History = Vec<(u8, Vec<Choice>)>;
 
 /// Writes snapshots in the middle of a history, on machines with different seeds and slices. A
 /// machine that is restored from them must continue like the others.
-fn goes_on(
+fn check_restored_continues(
     limits: Limits,
     histories: &[History; 3],
     slices: &[usize],
 ) -> Result<(), TestCaseError> {
     let [before, during, after] = histories;
     let mut load = Workload::new(limits);
-    let mut twin = Machine::configured(limits, Seed::new(5));
+    let mut twin = Machine::with_limits_and_seed(limits, Seed::new(5));
     for (time, choices) in before {
         load.step(*time, choices);
-        follow(&load, &mut twin)?;
+        replay_last_entry(&load, &mut twin)?;
     }
     let (mut ours, mut theirs) = (WrittenSnapshot::default(), WrittenSnapshot::default());
     let full = load.machine.state_hash();
-    load.machine.open_snapshot();
-    twin.open_snapshot();
+    load.machine.begin_snapshot();
+    twin.begin_snapshot();
     let mut entries = vec![];
     for ((time, choices), slice) in during.iter().zip(slices.iter().cycle()) {
         load.step(*time, choices);
-        follow(&load, &mut twin)?;
+        replay_last_entry(&load, &mut twin)?;
         entries.push((load.entry.clone().unwrap(), load.events.clone()));
-        ours.go_on(&mut load.machine, *slice);
-        theirs.go_on(&mut twin, slice / 3);
+        ours.write_slice(&mut load.machine, *slice);
+        theirs.write_slice(&mut twin, slice / 3);
     }
-    while ours.go_on(&mut load.machine, 1) {}
-    while theirs.go_on(&mut twin, 1000) {}
+    while ours.write_slice(&mut load.machine, 1) {}
+    while theirs.write_slice(&mut twin, 1000) {}
     prop_assert_eq!(&ours, &theirs, "equal logs give equal bytes");
     let mut third = ours.restored(limits, 77).unwrap();
     prop_assert_eq!(third.state_hash(), full);
@@ -129,23 +129,23 @@ fn goes_on(
     }
     for (time, choices) in after {
         load.step(*time, choices);
-        follow(&load, &mut third)?;
+        replay_last_entry(&load, &mut third)?;
     }
     prop_assert_eq!(third.audit(), Ok(()));
     prop_assert_eq!(third.state_hash(), load.machine.state_hash());
-    let again = WrittenSnapshot::of(&mut third);
+    let again = WrittenSnapshot::from_machine(&mut third);
     prop_assert_eq!(
         &again,
-        &WrittenSnapshot::of(&mut load.machine),
+        &WrittenSnapshot::from_machine(&mut load.machine),
         "whatever way they came there"
     );
     let mut fourth = again.restored(limits, 3).unwrap();
-    prop_assert_eq!(WrittenSnapshot::of(&mut fourth), again);
+    prop_assert_eq!(WrittenSnapshot::from_machine(&mut fourth), again);
     Ok(())
 }
 
 proptest! {
-    #![proptest_config(crate::base::test_cases::cases(60))]
+    #![proptest_config(crate::base::test_cases::config_with_cases(60))]
 
     #[test]
     fn a_restored_machine_goes_on_as_the_one_that_wrote_it(
@@ -153,7 +153,7 @@ proptest! {
         histories in [entries(), entries(), entries()],
         slices in prop::collection::vec(1..200usize, 1..8),
     ) {
-        goes_on(limits, &histories, &slices)?;
+        check_restored_continues(limits, &histories, &slices)?;
     }
 }
 
@@ -171,7 +171,7 @@ fn a_snapshot_of_the_first_release_is_read() {
     let digit = |at: usize| u8::from_str_radix(&hex[at..at + 2], 16).unwrap();
     let bytes: Vec<u8> = (0..hex.len()).step_by(2).map(digit).collect();
     assert_eq!(bytes[..2], [10, 0]);
-    assert_eq!(refused_or_written(&bytes), None);
+    assert_eq!(restore_forged(&bytes), None);
 }
 
 #[test]
@@ -184,7 +184,7 @@ fn the_bytes_are_the_golden_ones() {
     for (level, name) in levels {
         let mut machine = one_of_each_at(level);
         assert_eq!(machine.work.len(), 2, "there is work of both kinds");
-        let written = WrittenSnapshot::of(&mut machine);
+        let written = WrittenSnapshot::from_machine(&mut machine);
         let hex: std::string::String = written
             .bytes()
             .iter()
@@ -200,20 +200,20 @@ fn id_of(bytes: &[u8]) -> SnapshotId {
     let slot = bytes.get(2..10).map(|slot| slot.try_into().unwrap());
     SnapshotId {
         slot: Slot::new(slot.map_or(0, u64::from_le_bytes)),
-        hash: snapshot::hash_of(bytes.chunks(CHUNK_BYTES)),
+        hash: snapshot::hash_chunks(bytes.chunks(CHUNK_BYTES)),
     }
 }
 
 /// Restores a snapshot from bytes that no machine wrote, under the identifier that fits them.
 /// Returns the refusal. If there is none, checks that a machine could have written the bytes, and
 /// that the restored one continues.
-pub(super) fn refused_or_written(bytes: &[u8]) -> Option<RestoreError> {
+pub(super) fn restore_forged(bytes: &[u8]) -> Option<RestoreError> {
     let mut machine = match restored(id_of(bytes), bytes, Limits::default(), 9) {
         Ok(machine) => machine,
         Err(error) => return Some(error),
     };
     assert_eq!(machine.audit_restored(), Ok(()));
-    assert_eq!(WrittenSnapshot::of(&mut machine).bytes(), bytes);
+    assert_eq!(WrittenSnapshot::from_machine(&mut machine).bytes(), bytes);
     for hours in 1..4 {
         let stamp = machine.stamp().plus(Duration::from_secs(3600 * hours));
         let entry = Entry::new(EntryKind::Batch, stamp, &[]);
@@ -225,12 +225,12 @@ pub(super) fn refused_or_written(bytes: &[u8]) -> Option<RestoreError> {
 
 #[test]
 fn every_byte_counts() {
-    let written = WrittenSnapshot::of(&mut one_of_each());
+    let written = WrittenSnapshot::from_machine(&mut one_of_each());
     let (id, bytes) = (written.id.unwrap(), written.bytes());
     assert_eq!(id_of(&bytes), id);
-    assert_eq!(refused_or_written(&bytes), None);
+    assert_eq!(restore_forged(&bytes), None);
     let mut refused = 0;
-    for at in sample(0..bytes.len()) {
+    for at in sample_cases(0..bytes.len()) {
         let mut changed = bytes.clone();
         changed[at] ^= if at % 2 == 0 { 1 << (at / 2 % 8) } else { 0xff };
         if at % 16 == 0 {
@@ -239,25 +239,25 @@ fn every_byte_counts() {
         }
         // A snapshot of an earlier version is written again in the present version.
         let is_version = at < 2;
-        refused += usize::from(is_version || refused_or_written(&changed).is_some());
+        refused += usize::from(is_version || restore_forged(&changed).is_some());
     }
     assert!(
-        refused > sample(0..bytes.len()).count() / 4,
+        refused > sample_cases(0..bytes.len()).count() / 4,
         "{refused} were refused for themselves"
     );
 }
 
 #[test]
 fn a_snapshot_that_ends_early_or_late_is_refused() {
-    let bytes = WrittenSnapshot::of(&mut one_of_each()).bytes();
-    for len in sample(0..bytes.len()) {
-        let error = refused_or_written(&bytes[..len]);
+    let bytes = WrittenSnapshot::from_machine(&mut one_of_each()).bytes();
+    for len in sample_cases(0..bytes.len()) {
+        let error = restore_forged(&bytes[..len]);
         assert_eq!(error, Some(RestoreError::Ends { offset: len as u64 }));
     }
     let longer = [&bytes[..], &[0; 3]].concat();
     let Some(RestoreError::Bad {
         offset, expected, ..
-    }) = refused_or_written(&longer)
+    }) = restore_forged(&longer)
     else {
         panic!("bytes after the end are refused")
     };
@@ -271,7 +271,7 @@ fn equal_names_have_equal_chunks() {
     let with = |chunk: usize| {
         let mut machine = one_of_each();
         machine.limits.snapshot_chunk_bytes = chunk;
-        WrittenSnapshot::of(&mut machine)
+        WrittenSnapshot::from_machine(&mut machine)
     };
     let (one, other) = (with(CHUNK_BYTES), with(CHUNK_BYTES + 1));
     assert_eq!(one.bytes(), other.bytes());
@@ -289,10 +289,10 @@ fn equal_names_have_equal_chunks() {
 #[test]
 fn chunks_of_two_snapshots_are_refused() {
     let mut machine = one_of_each();
-    let one = WrittenSnapshot::of(&mut machine);
+    let one = WrittenSnapshot::from_machine(&mut machine);
     let entry = Entry::new(EntryKind::Noop, ClusterTime::ZERO, &[]);
     machine.apply(machine.applied().next(), &entry, &mut vec![]);
-    let other = WrittenSnapshot::of(&mut machine);
+    let other = WrittenSnapshot::from_machine(&mut machine);
     let both = one.chunks.len().min(other.chunks.len());
     for at in 0..both {
         let mut mixed = one.clone();
@@ -315,7 +315,7 @@ fn chunks_of_two_snapshots_are_refused() {
 
 #[test]
 fn a_snapshot_of_another_version_or_slot_is_refused() {
-    let written = WrittenSnapshot::of(&mut one_of_each());
+    let written = WrittenSnapshot::from_machine(&mut one_of_each());
     let bytes = written.bytes();
     let mut other = bytes.clone();
     for version in [9, 14] {
@@ -324,7 +324,7 @@ fn a_snapshot_of_another_version_or_slot_is_refused() {
             found: version.into(),
             expected: 13,
         };
-        assert_eq!(refused_or_written(&other), Some(refused));
+        assert_eq!(restore_forged(&other), Some(refused));
     }
     let mut id = written.id.unwrap();
     let found = id.slot;
@@ -341,8 +341,8 @@ fn a_snapshot_of_another_version_or_slot_is_refused() {
 #[test]
 fn after_an_error_all_further_chunks_give_the_same() {
     let mut restore = SnapshotRestorer::new(SnapshotId::default(), Limits::default(), Seed::new(1));
-    let error = restore.chunk(&[9, 9]).unwrap_err();
-    assert_eq!(restore.chunk(&[1, 0]), Err(error.clone()));
+    let error = restore.read_chunk(&[9, 9]).unwrap_err();
+    assert_eq!(restore.read_chunk(&[1, 0]), Err(error.clone()));
     assert_eq!(restore.finish().err(), Some(error));
 }
 
@@ -370,7 +370,9 @@ fn a_snapshot_is_due_after_so_many_bytes() {
     }
     assert!(due > 5, "{due}");
     assert!(
-        !WrittenSnapshot::of(&mut world.machine).chunks.is_empty(),
+        !WrittenSnapshot::from_machine(&mut world.machine)
+            .chunks
+            .is_empty(),
         "also when none is due"
     );
 }
@@ -390,12 +392,12 @@ fn a_slice_is_bounded_and_the_image_stands_still() {
         .collect();
     world.batch_unaudited(&claims);
     let full = world.machine.state_hash();
-    world.machine.open_snapshot();
+    world.machine.begin_snapshot();
     world.audits = false;
-    world.pass(60_000);
+    world.advance(60_000);
     let mut written = WrittenSnapshot::default();
     let mut slices = 0;
-    while written.go_on(&mut world.machine, 10) {
+    while written.write_slice(&mut world.machine, 10) {
         slices += 1;
         world.batch(&[(RetryIdentity::None, lease(&names[slices % 1000]))]);
     }
@@ -408,11 +410,11 @@ fn a_slice_is_bounded_and_the_image_stands_still() {
 #[test]
 fn one_snapshot_at_a_time() {
     let mut machine = one_of_each();
-    machine.open_snapshot();
-    assert_eq!(machine.snapshot_open(), Some(machine.applied()));
-    let twice = std::panic::AssertUnwindSafe(|| machine.open_snapshot());
+    machine.begin_snapshot();
+    assert_eq!(machine.snapshot_in_progress(), Some(machine.applied()));
+    let twice = std::panic::AssertUnwindSafe(|| machine.begin_snapshot());
     assert!(std::panic::catch_unwind(twice).is_err());
-    assert_eq!(one_of_each().snapshot_slice(1), None);
+    assert_eq!(one_of_each().write_snapshot_slice(1), None);
 }
 
 /// A remembered refusal names the lock's holder. If the claim gave no name, that is the identifier
@@ -426,7 +428,7 @@ fn the_longest_names_are_written_and_read_back() {
         threads: false,
         grace_ms: None,
     };
-    let Answer::SessionOpened { session, .. } = world.ask(RetryIdentity::None, open) else {
+    let Answer::SessionOpened { session, .. } = world.execute(RetryIdentity::None, open) else {
         panic!("a session is opened");
     };
     let nameless = |name: &str, life| {
@@ -437,11 +439,11 @@ fn the_longest_names_are_written_and_read_back() {
         operation
     };
     world.granted(numbered(session, 1, 0), nameless("a", Lifetime::Session));
-    let refused = world.ask(key(7), lease("a"));
+    let refused = world.execute(key(7), lease("a"));
     assert!(matches!(&refused, Answer::Refused(Refusal::Held { by }) if by[0].holder.len() > 100));
-    let written = WrittenSnapshot::of(&mut world.machine);
+    let written = WrittenSnapshot::from_machine(&mut world.machine);
     let machine = written.restored(Limits::default(), 3).unwrap();
     assert_eq!(machine.state_hash(), world.machine.state_hash());
     world.machine = machine;
-    assert_eq!(world.ask(key(7), lease("a")), refused, "remembered");
+    assert_eq!(world.execute(key(7), lease("a")), refused, "remembered");
 }

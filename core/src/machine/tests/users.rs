@@ -8,7 +8,7 @@ use super::*;
 fn locks_of<const N: usize>(machine: &Machine, users: [&str; N]) -> [Option<usize>; N] {
     let zone = ZoneId::new(0);
     users.map(|name| {
-        let user = machine.users.named(zone, name.as_bytes())?;
+        let user = machine.users.find(zone, name.as_bytes())?;
         Some(machine.users.at(user).locks)
     })
 }
@@ -38,17 +38,17 @@ fn locks_are_counted_for_the_user_that_holds_them_or_waits() {
 
     world.principal = "";
     world.granted(RetryIdentity::None, lease("d"));
-    world.told(RetryIdentity::None, Operation::Cancel { ticket: all });
+    world.execute_with_events(RetryIdentity::None, Operation::Cancel { ticket: all });
     assert_eq!(counted(&world), [Some(2), Some(1)]);
-    world.told(RetryIdentity::None, release("a", held));
+    world.execute_with_events(RetryIdentity::None, release("a", held));
     assert_eq!(counted(&world), [None, Some(1)], "ann has none left");
-    world.told(RetryIdentity::None, Operation::Confirm { ticket: any });
+    world.execute_with_events(RetryIdentity::None, Operation::Confirm { ticket: any });
     assert_eq!(
         counted(&world),
         [None, Some(1)],
         "what bob waited for, bob holds"
     );
-    world.pass(10_000);
+    world.advance(10_000);
     assert_eq!(counted(&world), [None, None]);
 }
 
@@ -66,19 +66,19 @@ fn a_conversion_does_not_count_as_another_lock() {
     assert_eq!(counted(&world), [Some(1), Some(1)]);
     let waits = world.machine.waiting_user(zone, ticket);
     assert_eq!(waits, Some(&b"ann"[..]));
-    world.told(RetryIdentity::None, release("a", bobs.fence));
-    world.told(RetryIdentity::None, Operation::Confirm { ticket });
+    world.execute_with_events(RetryIdentity::None, release("a", bobs.fence));
+    world.execute_with_events(RetryIdentity::None, Operation::Confirm { ticket });
     assert_eq!(counted(&world), [Some(1), None], "the new grant is ann's");
 }
 
 #[test]
 fn a_lock_that_was_lost_is_its_users_as_long_as_its_delay_lasts() {
     let mut world = World::new();
-    world.granted(RetryIdentity::None, delayed(5_000, lease("a")));
-    world.pass(10_000);
+    world.granted(RetryIdentity::None, with_lock_delay(5_000, lease("a")));
+    world.advance(10_000);
     assert!(!world.inspect("a").delays.is_empty());
     assert_eq!(locks_of(&world.machine, ["ann"]), [Some(1)]);
-    world.pass(5_000);
+    world.advance(5_000);
     assert_eq!(locks_of(&world.machine, ["ann"]), [None]);
 }
 
@@ -88,7 +88,7 @@ fn a_snapshot_tells_whose_locks_are_whose() {
     world.granted(RetryIdentity::None, lease("a"));
     world.principal = "bob";
     let (ticket, _) = world.queued(key(1), acquire("a", Exclusive, LEASE, 60_000));
-    let written = WrittenSnapshot::of(&mut world.machine);
+    let written = WrittenSnapshot::from_machine(&mut world.machine);
     let restored = written.restored(Limits::default(), 7).unwrap();
     assert_eq!(restored.audit(), Ok(()));
     assert_eq!(restored.state_hash(), world.machine.state_hash());
@@ -100,10 +100,10 @@ fn a_snapshot_tells_whose_locks_are_whose() {
 /// Servers of the first release keep no users, and must come to the same state.
 #[test]
 fn a_cluster_of_the_first_level_knows_no_users() {
-    let mut world = World::at(Level::FIRST, Limits::default());
+    let mut world = World::at_level(Level::FIRST, Limits::default());
     world.granted(RetryIdentity::None, lease("a"));
     assert_eq!(locks_of(&world.machine, ["ann"]), [None]);
-    let mut world = World::at(Level::LATEST, Limits::default());
+    let mut world = World::at_level(Level::LATEST, Limits::default());
     world.principal = "";
     world.granted(RetryIdentity::None, lease("a"));
     assert_eq!(locks_of(&world.machine, [""]), [None]);

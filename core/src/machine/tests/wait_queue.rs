@@ -28,8 +28,8 @@ fn first_come_first_served() {
     }
     let mut fence = held;
     for ticket in tickets {
-        let (_, events) = world.told(RetryIdentity::None, release("a", fence));
-        let ends = ends(&events);
+        let (_, events) = world.execute_with_events(RetryIdentity::None, release("a", fence));
+        let ends = ended_tickets(&events);
         assert_eq!(ends.len(), 1);
         assert_eq!(ends[0].0, ticket);
         assert!(fence_of(&ends[0].1) > fence);
@@ -51,15 +51,15 @@ fn shared_claims_are_served_together_and_none_overtakes() {
                 .0,
         );
     }
-    let (_, events) = world.told(RetryIdentity::None, release("a", held));
-    let shared = ends(&events);
+    let (_, events) = world.execute_with_events(RetryIdentity::None, release("a", held));
+    let shared = ended_tickets(&events);
     assert_eq!(
         shared.iter().map(|end| end.0).collect::<Vec<_>>(),
         tickets[..2]
     );
     // A new claim that fits beside the holders is refused, because the exclusive one is before it.
     assert_eq!(
-        world.ask(RetryIdentity::None, wait("a", Shared, 0)),
+        world.execute(RetryIdentity::None, wait("a", Shared, 0)),
         Answer::Refused(Refusal::Held {
             by: shared
                 .iter()
@@ -72,12 +72,14 @@ fn shared_claims_are_served_together_and_none_overtakes() {
                 .collect(),
         })
     );
-    world.ask(RetryIdentity::None, release("a", fence_of(&shared[0].1)));
-    let (_, events) = world.told(RetryIdentity::None, release("a", fence_of(&shared[1].1)));
-    let exclusive = ends(&events);
+    world.execute(RetryIdentity::None, release("a", fence_of(&shared[0].1)));
+    let (_, events) =
+        world.execute_with_events(RetryIdentity::None, release("a", fence_of(&shared[1].1)));
+    let exclusive = ended_tickets(&events);
     assert_eq!(exclusive[0].0, tickets[2]);
-    let (_, events) = world.told(RetryIdentity::None, release("a", fence_of(&exclusive[0].1)));
-    assert_eq!(ends(&events)[0].0, tickets[3]);
+    let (_, events) =
+        world.execute_with_events(RetryIdentity::None, release("a", fence_of(&exclusive[0].1)));
+    assert_eq!(ended_tickets(&events)[0].0, tickets[3]);
 }
 
 #[test]
@@ -91,9 +93,9 @@ fn the_ttl_starts_with_the_grant() {
         )
         .fence;
     world.queued(numbered(session, 1, 0), wait("a", Exclusive, 60_000));
-    world.pass(25_000);
-    let (_, events) = world.told(RetryIdentity::None, release("a", held));
-    let Answer::Granted(grant) = &ends(&events)[0].1 else {
+    world.advance(25_000);
+    let (_, events) = world.execute_with_events(RetryIdentity::None, release("a", held));
+    let Answer::Granted(grant) = &ended_tickets(&events)[0].1 else {
         panic!("granted")
     };
     assert_eq!(grant.remaining_ms, Some(10_000));
@@ -110,12 +112,12 @@ fn a_wait_that_times_out_names_its_blockers() {
         )
         .fence;
     let (ticket, _) = world.queued(RetryIdentity::None, wait("a", Exclusive, 5000));
-    assert_eq!(world.pass(4999), []);
+    assert_eq!(world.advance(4999), []);
     let Refusal::Held { by } = held_by(held, Exclusive) else {
         panic!("held")
     };
     let timeout = Answer::Refused(Refusal::WaitTimeout { by });
-    assert_eq!(ends(&world.pass(1)), [(ticket, timeout)]);
+    assert_eq!(ended_tickets(&world.advance(1)), [(ticket, timeout)]);
     assert_eq!(world.machine.tickets_len(), 0);
 }
 
@@ -131,24 +133,24 @@ fn a_caller_without_a_session_is_asked_first() {
         position: 1,
     };
     assert_eq!(
-        world.ask(RetryIdentity::None, confirm(ticket)),
+        world.execute(RetryIdentity::None, confirm(ticket)),
         still,
         "not offered yet"
     );
-    let (_, events) = world.told(RetryIdentity::None, release("a", held));
+    let (_, events) = world.execute_with_events(RetryIdentity::None, release("a", held));
     assert_eq!(events, [Event::Offered { ticket }]);
     assert_eq!(world.inspect("a").holders, []);
     assert_eq!(
-        world.ask(key(1), wait("a", Exclusive, 60_000)),
+        world.execute(key(1), wait("a", Exclusive, 60_000)),
         Answer::Offered { ticket }
     );
     // An offered lock is reserved.
     assert_eq!(
-        world.ask(RetryIdentity::None, lease("a")),
+        world.execute(RetryIdentity::None, lease("a")),
         Answer::Refused(Refusal::Held { by: Vec::new() })
     );
     world.ms += ANSWER_MS - 1;
-    let (answer, events) = world.told(RetryIdentity::None, confirm(ticket));
+    let (answer, events) = world.execute_with_events(RetryIdentity::None, confirm(ticket));
     let Answer::Granted(grant) = &answer else {
         panic!("{answer:?}")
     };
@@ -161,25 +163,29 @@ fn a_caller_without_a_session_is_asked_first() {
         }]
     );
     let gone = Answer::Refused(Refusal::NoSuchTicket);
-    assert_eq!(world.ask(RetryIdentity::None, confirm(ticket)), gone);
-    let (_, events) = world.told(RetryIdentity::None, release("a", grant.fence));
+    assert_eq!(world.execute(RetryIdentity::None, confirm(ticket)), gone);
+    let (_, events) = world.execute_with_events(RetryIdentity::None, release("a", grant.fence));
     assert_eq!(events, [Event::Offered { ticket: next }]);
 }
 
 #[test]
 fn an_offer_of_the_first_level_that_no_client_takes_passes_on() {
-    let mut world = World::at(Level::FIRST, Limits::default());
+    let mut world = World::at_level(Level::FIRST, Limits::default());
     let held = world.granted(RetryIdentity::None, lease("a")).fence;
     let (first, _) = world.queued(RetryIdentity::None, wait("a", Exclusive, 1000));
     let (second, _) = world.queued(RetryIdentity::None, wait("a", Exclusive, 60_000));
-    world.told(RetryIdentity::None, release("a", held));
-    assert_eq!(world.pass(OFFER_MS - 1), [], "the offer outlives the wait");
+    world.execute_with_events(RetryIdentity::None, release("a", held));
+    assert_eq!(
+        world.advance(OFFER_MS - 1),
+        [],
+        "the offer outlives the wait"
+    );
     let cancelled = Event::Ended {
         ticket: first,
         answer: Answer::Refused(Refusal::Cancelled),
     };
     assert_eq!(
-        world.pass(1),
+        world.advance(1),
         [cancelled, Event::Offered { ticket: second }]
     );
 }
@@ -193,20 +199,22 @@ fn shared_claims_are_offered_the_lock_together() {
     let (second, _) = world.queued(numbered(session, 1, 0), wait("a", Shared, 60_000));
     let (third, _) = world.queued(RetryIdentity::None, wait("a", Shared, 60_000));
     let (fourth, _) = world.queued(RetryIdentity::None, wait("a", Exclusive, 60_000));
-    let (_, events) = world.told(RetryIdentity::None, release("a", held));
+    let (_, events) = world.execute_with_events(RetryIdentity::None, release("a", held));
     assert_eq!(events[0], Event::Offered { ticket: first });
-    assert_eq!(ends(&events)[0].0, second);
+    assert_eq!(ended_tickets(&events)[0].0, second);
     assert_eq!(events[2], Event::Offered { ticket: third });
     assert_eq!(events.len(), 3);
     // The first claim is cancelled and the third one confirmed. The exclusive one waits until both
     // holders have released the lock.
-    world.told(RetryIdentity::None, Operation::Cancel { ticket: first });
-    let (answer, _) = world.told(RetryIdentity::None, Operation::Confirm { ticket: third });
-    world.ask(
+    world.execute_with_events(RetryIdentity::None, Operation::Cancel { ticket: first });
+    let (answer, _) =
+        world.execute_with_events(RetryIdentity::None, Operation::Confirm { ticket: third });
+    world.execute(
         RetryIdentity::None,
-        release("a", fence_of(&ends(&events)[0].1)),
+        release("a", fence_of(&ended_tickets(&events)[0].1)),
     );
-    let (_, events) = world.told(RetryIdentity::None, release("a", fence_of(&answer)));
+    let (_, events) =
+        world.execute_with_events(RetryIdentity::None, release("a", fence_of(&answer)));
     assert_eq!(events, [Event::Offered { ticket: fourth }]);
 }
 
@@ -216,14 +224,15 @@ fn a_claim_that_leaves_the_queue_unblocks_the_next() {
     world.granted(RetryIdentity::None, acquire("a", Shared, LEASE, 0));
     let (exclusive, _) = world.queued(RetryIdentity::None, wait("a", Exclusive, 60_000));
     let (shared, _) = world.queued(RetryIdentity::None, wait("a", Shared, 60_000));
-    let (answer, events) = world.told(RetryIdentity::None, Operation::Cancel { ticket: exclusive });
+    let (answer, events) =
+        world.execute_with_events(RetryIdentity::None, Operation::Cancel { ticket: exclusive });
     assert_eq!(answer, Answer::Cancelled { ticket: exclusive });
     let cancelled = Event::Ended {
         ticket: exclusive,
         answer: Answer::Refused(Refusal::Cancelled),
     };
     assert_eq!(events, [cancelled, Event::Offered { ticket: shared }]);
-    let again = world.ask(RetryIdentity::None, Operation::Cancel { ticket: exclusive });
+    let again = world.execute(RetryIdentity::None, Operation::Cancel { ticket: exclusive });
     assert_eq!(again, Answer::Refused(Refusal::NoSuchTicket));
 }
 
@@ -235,10 +244,11 @@ fn a_sessions_ticket_is_cancelled_by_that_session_only() {
     let (ticket, _) = world.queued(numbered(session, 1, 0), wait("a", Exclusive, 60_000));
     let refused = Answer::Refused(Refusal::NoSuchTicket);
     assert_eq!(
-        world.ask(RetryIdentity::None, Operation::Cancel { ticket }),
+        world.execute(RetryIdentity::None, Operation::Cancel { ticket }),
         refused
     );
-    let (answer, _) = world.told(numbered(session, 2, 0), Operation::Cancel { ticket });
+    let (answer, _) =
+        world.execute_with_events(numbered(session, 2, 0), Operation::Cancel { ticket });
     assert_eq!(answer, Answer::Cancelled { ticket });
 }
 
@@ -254,7 +264,7 @@ fn the_limit_of_tickets_is_an_answer() {
         what: answer::Table::Tickets,
     });
     assert_eq!(
-        world.ask(RetryIdentity::None, wait("a", Exclusive, 1000)),
+        world.execute(RetryIdentity::None, wait("a", Exclusive, 1000)),
         full
     );
     world.granted(RetryIdentity::None, wait("b", Exclusive, 1000));
@@ -266,7 +276,7 @@ fn a_lock_shows_its_queue() {
     let session = world.session(100_000, "web");
     world.granted(RetryIdentity::None, lease("a"));
     let (ticket, _) = world.queued(numbered(session, 1, 0), wait("a", Shared, 60_000));
-    world.pass(2000);
+    world.advance(2000);
     let view = world.inspect("a");
     assert_eq!(view.waiting, 1);
     assert_eq!(
@@ -274,7 +284,7 @@ fn a_lock_shows_its_queue() {
         (ticket, 2000)
     );
     assert_eq!(view.holders[0].remaining_ms, Some(8000));
-    let seen = world.machine.ticket(ZoneId::new(0), ticket).unwrap();
+    let seen = world.machine.ticket_view(ZoneId::new(0), ticket).unwrap();
     assert_eq!(
         (seen.session, seen.offered, seen.position),
         (Some(session), false, 1)
@@ -287,10 +297,10 @@ fn a_claim_with_an_offer_has_position_zero() {
     let fence = world.granted(RetryIdentity::None, lease("a")).fence;
     let waits = acquire("a", Exclusive, LEASE, 60_000);
     let (ticket, position) = world.queued(key(1), waits);
-    let stands = |world: &World| world.machine.stands_at(ZoneId::new(0), ticket);
+    let stands = |world: &World| world.machine.position_by_id(ZoneId::new(0), ticket);
     assert_eq!((stands(&world), position), (Some(1), 1));
-    world.told(RetryIdentity::None, release("a", fence));
+    world.execute_with_events(RetryIdentity::None, release("a", fence));
     assert_eq!(stands(&world), Some(0), "it is offered");
-    world.told(RetryIdentity::None, Operation::Cancel { ticket });
+    world.execute_with_events(RetryIdentity::None, Operation::Cancel { ticket });
     assert_eq!(stands(&world), None);
 }

@@ -3,25 +3,25 @@
 
 use super::convert::convert;
 use super::*;
-use crate::base::limits::{ANSWER_MS, POSITION_KEPT};
+use crate::base::limits::{ANSWER_MS, POSITION_RETENTION};
 
 const WAIT_MS: u64 = 600_000;
 
 impl World {
-    fn waits(&mut self, client: RetryIdentity) -> TicketId {
+    fn enqueue(&mut self, client: RetryIdentity) -> TicketId {
         let wait = acquire("a", Exclusive, LEASE, WAIT_MS);
         self.queued(client, wait).0
     }
 
     /// The server reports that the client of its latest request has left. Returns the events.
-    fn left(&mut self, ticket: TicketId, returns: bool) -> Vec<Event> {
+    fn report_client_left(&mut self, ticket: TicketId, returns: bool) -> Vec<Event> {
         let last = self.seq;
         let left = Operation::CallerLeft {
             ticket,
             last,
             returns,
         };
-        self.told(RetryIdentity::None, left).1
+        self.execute_with_events(RetryIdentity::None, left).1
     }
 
     fn queue(&self) -> Vec<TicketId> {
@@ -30,12 +30,13 @@ impl World {
     }
 
     /// The first holder releases the lock.
-    fn free(&mut self, held: Fence) -> Vec<Event> {
-        self.told(RetryIdentity::None, release("a", held)).1
+    fn release_holder(&mut self, held: Fence) -> Vec<Event> {
+        self.execute_with_events(RetryIdentity::None, release("a", held))
+            .1
     }
 }
 
-fn held() -> (World, Fence) {
+fn world_with_holder() -> (World, Fence) {
     let mut world = World::new();
     let forever = acquire("a", Exclusive, Lifetime::Static, 0);
     let fence = world.granted(RetryIdentity::None, forever).fence;
@@ -51,77 +52,83 @@ fn cancelled(ticket: TicketId) -> Event {
 
 #[test]
 fn a_claim_without_a_key_ends_with_its_caller() {
-    let (mut world, _) = held();
-    let ticket = world.waits(RetryIdentity::None);
-    assert_eq!(world.left(ticket, false), [cancelled(ticket)]);
+    let (mut world, _) = world_with_holder();
+    let ticket = world.enqueue(RetryIdentity::None);
+    assert_eq!(world.report_client_left(ticket, false), [cancelled(ticket)]);
 }
 
 #[test]
 fn a_claim_with_a_key_keeps_its_position_for_a_while_and_no_lock_waits_for_it() {
-    let (mut world, alice) = held();
-    let (gone, living) = (world.waits(key(1)), {
+    let (mut world, alice) = world_with_holder();
+    let (gone, living) = (world.enqueue(key(1)), {
         world.node = 2;
-        world.waits(key(2))
+        world.enqueue(key(2))
     });
     world.node = 1;
     world.seq += 1;
     let passed = Event::PassedOver { ticket: gone };
-    assert_eq!(world.left(gone, false), [passed]);
+    assert_eq!(world.report_client_left(gone, false), [passed]);
     assert_eq!(world.queue(), [living, gone]);
     // The client retries at another server.
     world.node = 3;
-    assert_eq!(world.waits(key(1)), gone);
+    assert_eq!(world.enqueue(key(1)), gone);
     assert_eq!(world.queue(), [gone, living]);
-    world.left(gone, false);
-    assert_eq!(world.free(alice), [Event::Offered { ticket: living }]);
-    let kept = u64::try_from(POSITION_KEPT.as_millis()).unwrap();
+    world.report_client_left(gone, false);
+    assert_eq!(
+        world.release_holder(alice),
+        [Event::Offered { ticket: living }]
+    );
+    let kept = u64::try_from(POSITION_RETENTION.as_millis()).unwrap();
     let confirm = || Operation::Confirm { ticket: living };
-    let (answer, _) = world.told(RetryIdentity::None, confirm());
+    let (answer, _) = world.execute_with_events(RetryIdentity::None, confirm());
     let offered = Answer::Offered { ticket: living };
     assert_eq!(answer, offered, "another server has the client");
     world.node = 2;
-    world.told(RetryIdentity::None, confirm());
-    world.pass(kept - 1);
+    world.execute_with_events(RetryIdentity::None, confirm());
+    world.advance(kept - 1);
     assert_eq!(world.queue(), [gone]);
-    assert!(world.pass(1).contains(&cancelled(gone)));
+    assert!(world.advance(1).contains(&cancelled(gone)));
 }
 
 #[test]
 fn a_late_report_that_a_caller_left_does_not_end_a_later_request() {
-    let (mut world, _) = held();
-    let ticket = world.waits(key(1));
+    let (mut world, _) = world_with_holder();
+    let ticket = world.enqueue(key(1));
     let earlier = world.seq;
-    assert_eq!(world.waits(key(1)), ticket);
+    assert_eq!(world.enqueue(key(1)), ticket);
     let left = Operation::CallerLeft {
         ticket,
         last: earlier,
         returns: false,
     };
-    world.ask(RetryIdentity::None, left);
-    let first = world.waits(key(2));
+    world.execute(RetryIdentity::None, left);
+    let first = world.enqueue(key(2));
     assert_eq!(world.queue(), [ticket, first]);
 }
 
 #[test]
 fn a_second_connection_that_ends_leaves_the_first_one_its_claim() {
-    let (mut world, _) = held();
-    let ticket = world.waits(key(1));
+    let (mut world, _) = world_with_holder();
+    let ticket = world.enqueue(key(1));
     world.node = 2;
-    world.waits(key(1));
-    world.left(ticket, false);
-    let next = world.waits(key(2));
+    world.enqueue(key(1));
+    world.report_client_left(ticket, false);
+    let next = world.enqueue(key(2));
     assert_eq!(world.queue(), [ticket, next]);
 }
 
 #[test]
 fn a_server_that_does_not_answer_holds_up_one_offer_only() {
-    let (mut world, alice) = held();
-    let silent: Vec<TicketId> = (1..=8).map(|id| world.waits(key(id))).collect();
+    let (mut world, alice) = world_with_holder();
+    let silent: Vec<TicketId> = (1..=8).map(|id| world.enqueue(key(id))).collect();
     world.node = 2;
-    let living = world.waits(RetryIdentity::None);
+    let living = world.enqueue(RetryIdentity::None);
     let first = silent[0];
-    assert_eq!(world.free(alice), [Event::Offered { ticket: first }]);
-    let events = world.pass(ANSWER_MS);
+    assert_eq!(
+        world.release_holder(alice),
+        [Event::Offered { ticket: first }]
+    );
+    let events = world.advance(ANSWER_MS);
     let passed = silent
         .iter()
         .map(|ticket| Event::PassedOver { ticket: *ticket });
@@ -130,7 +137,7 @@ fn a_server_that_does_not_answer_holds_up_one_offer_only() {
     // The server answers again, and still has its clients.
     world.node = 1;
     let back = silent[3];
-    world.told(RetryIdentity::None, Operation::Confirm { ticket: back });
+    world.execute_with_events(RetryIdentity::None, Operation::Confirm { ticket: back });
     assert_eq!(
         world.queue(),
         [living, back]
@@ -139,7 +146,7 @@ fn a_server_that_does_not_answer_holds_up_one_offer_only() {
             .collect::<Vec<_>>()
     );
     assert_eq!(
-        world.pass(60_000).len(),
+        world.advance(60_000).len(),
         2,
         "the offer to the connected client expired too"
     );
@@ -147,24 +154,27 @@ fn a_server_that_does_not_answer_holds_up_one_offer_only() {
 
 #[test]
 fn an_answer_that_comes_late_to_a_free_lock_is_a_grant() {
-    let (mut world, alice) = held();
-    let ticket = world.waits(RetryIdentity::None);
-    world.free(alice);
-    world.pass(ANSWER_MS);
-    let (answer, _) = world.told(RetryIdentity::None, Operation::Confirm { ticket });
+    let (mut world, alice) = world_with_holder();
+    let ticket = world.enqueue(RetryIdentity::None);
+    world.release_holder(alice);
+    world.advance(ANSWER_MS);
+    let (answer, _) = world.execute_with_events(RetryIdentity::None, Operation::Confirm { ticket });
     assert!(matches!(answer, Answer::Granted(_)), "{answer:?}");
 }
 
 #[test]
 fn a_server_that_starts_anew_has_no_callers_of_before() {
-    let (mut world, alice) = held();
-    let (nameless, named) = (world.waits(RetryIdentity::None), world.waits(key(1)));
+    let (mut world, alice) = world_with_holder();
+    let (nameless, named) = (world.enqueue(RetryIdentity::None), world.enqueue(key(1)));
     (world.node, world.boot) = (2, 1);
-    let living = world.waits(RetryIdentity::None);
+    let living = world.enqueue(RetryIdentity::None);
     (world.node, world.boot) = (1, 2);
-    world.ask(RetryIdentity::None, lease("b"));
-    assert_eq!(world.machine.callers_at(NodeId::new(1)).len(), 2);
-    let events = world.free(alice);
+    world.execute(RetryIdentity::None, lease("b"));
+    assert_eq!(
+        world.machine.tickets_with_caller_at(NodeId::new(1)).len(),
+        2
+    );
+    let events = world.release_holder(alice);
     let passed = Event::PassedOver { ticket: named };
     let offered = Event::Offered { ticket: living };
     assert_eq!(events, [cancelled(nameless), passed, offered], "at once");
@@ -172,18 +182,18 @@ fn a_server_that_starts_anew_has_no_callers_of_before() {
 
 #[test]
 fn a_client_that_was_told_to_come_back_keeps_its_claim_until_its_wait_ends() {
-    let (mut world, alice) = held();
-    let ticket = world.waits(key(1));
-    assert_eq!(world.left(ticket, true), []);
+    let (mut world, alice) = world_with_holder();
+    let ticket = world.enqueue(key(1));
+    assert_eq!(world.report_client_left(ticket, true), []);
     // The client retries once to see its position, and leaves again.
-    world.waits(key(1));
-    world.left(ticket, false);
-    world.pass(WAIT_MS - 10_000);
+    world.enqueue(key(1));
+    world.report_client_left(ticket, false);
+    world.advance(WAIT_MS - 10_000);
     assert_eq!(world.queue(), [ticket]);
-    assert_eq!(world.free(alice), [Event::Offered { ticket }]);
-    assert_eq!(world.pass(OFFER_MS - 1), []);
-    assert_eq!(world.pass(1), [Event::PassedOver { ticket }]);
-    let other = world.ask(RetryIdentity::None, lease("a"));
+    assert_eq!(world.release_holder(alice), [Event::Offered { ticket }]);
+    assert_eq!(world.advance(OFFER_MS - 1), []);
+    assert_eq!(world.advance(1), [Event::PassedOver { ticket }]);
+    let other = world.execute(RetryIdentity::None, lease("a"));
     assert!(matches!(other, Answer::Granted(_)), "{other:?}");
     assert_eq!(world.queue(), [ticket]);
 }
@@ -192,12 +202,15 @@ fn a_client_that_was_told_to_come_back_keeps_its_claim_until_its_wait_ends() {
 /// back.
 #[test]
 fn a_late_report_that_a_client_comes_back_keeps_its_claim_until_its_wait_ends() {
-    let (mut world, alice) = held();
-    let ticket = world.waits(key(1));
-    assert_eq!(world.left(ticket, false), [Event::PassedOver { ticket }]);
-    world.left(ticket, true);
-    world.pass(WAIT_MS - 10_000);
-    assert_eq!(world.free(alice), [Event::Offered { ticket }]);
+    let (mut world, alice) = world_with_holder();
+    let ticket = world.enqueue(key(1));
+    assert_eq!(
+        world.report_client_left(ticket, false),
+        [Event::PassedOver { ticket }]
+    );
+    world.report_client_left(ticket, true);
+    world.advance(WAIT_MS - 10_000);
+    assert_eq!(world.release_holder(alice), [Event::Offered { ticket }]);
 }
 
 #[test]
@@ -211,11 +224,14 @@ fn a_command_takes_effect_in_time_or_never() {
     world.ms += 1000;
     let outdated = Answer::Refused(Refusal::Outdated);
     for client in [RetryIdentity::None, key(1)] {
-        let answer = world.valid(late, client, acquire("b", Exclusive, LEASE, 0));
+        let answer = world.execute_with_validity(late, client, acquire("b", Exclusive, LEASE, 0));
         assert_eq!(answer, outdated);
     }
     let renewal = renew("a", grant.fence, Some(60_000));
-    assert_eq!(world.valid(late, RetryIdentity::None, renewal), outdated);
+    assert_eq!(
+        world.execute_with_validity(late, RetryIdentity::None, renewal),
+        outdated
+    );
 }
 
 #[test]
@@ -229,14 +245,20 @@ fn a_late_copy_gets_a_final_answer_and_no_grant() {
         ..Validity::ALWAYS
     };
     let outdated = Answer::Refused(Refusal::Outdated);
-    assert_eq!(world.valid(late, key(1), forever()), outdated);
-    let released = world.ask(key(2), release("a", grant.fence));
     assert_eq!(
-        world.valid(late, key(2), release("a", grant.fence)),
+        world.execute_with_validity(late, key(1), forever()),
+        outdated
+    );
+    let released = world.execute(key(2), release("a", grant.fence));
+    assert_eq!(
+        world.execute_with_validity(late, key(2), release("a", grant.fence)),
         released
     );
-    world.pass(limits::DEDUPE_MS + 2000);
-    assert_eq!(world.valid(late, key(1), forever()), outdated);
+    world.advance(limits::DEDUPE_MS + 2000);
+    assert_eq!(
+        world.execute_with_validity(late, key(1), forever()),
+        outdated
+    );
 }
 
 /// If the first conversion went behind the second, each would wait for the other: the second needs
@@ -256,16 +278,16 @@ fn a_conversion_stands_before_others_though_its_caller_left() {
         .granted(RetryIdentity::None, hold(ConcurrentRead))
         .fence;
     let (ticket, _) = world.queued(key(1), convert(one, &[("a", Shared)], WAIT_MS));
-    world.left(ticket, false);
+    world.report_client_left(ticket, false);
     world.queued(key(2), convert(two, &[("a", Exclusive)], WAIT_MS));
-    assert_eq!(world.free(writes), [Event::Offered { ticket }]);
+    assert_eq!(world.release_holder(writes), [Event::Offered { ticket }]);
 }
 
 /// The server hangs for longer than any offer of a free lock is valid. If it is dead, others may
 /// share the lock again after a while.
 #[test]
 fn a_conversion_is_kept_for_a_while_for_a_server_that_hangs() {
-    let kept = u64::try_from(POSITION_KEPT.as_millis()).unwrap();
+    let kept = u64::try_from(POSITION_RETENTION.as_millis()).unwrap();
     for is_dead in [false, true] {
         let mut world = World::new();
         let shared = || acquire("a", Shared, Lifetime::Static, 0);
@@ -274,13 +296,14 @@ fn a_conversion_is_kept_for_a_while_for_a_server_that_hangs() {
             RetryIdentity::None,
             convert(one, &[("a", Exclusive)], WAIT_MS),
         );
-        assert_eq!(world.free(two), [Event::Offered { ticket }]);
-        assert_eq!(world.pass(kept - 1), []);
+        assert_eq!(world.release_holder(two), [Event::Offered { ticket }]);
+        assert_eq!(world.advance(kept - 1), []);
         if is_dead {
-            assert_eq!(world.pass(1), [cancelled(ticket)]);
+            assert_eq!(world.advance(1), [cancelled(ticket)]);
             world.granted(RetryIdentity::None, shared());
         } else {
-            let (answer, _) = world.told(RetryIdentity::None, Operation::Confirm { ticket });
+            let (answer, _) =
+                world.execute_with_events(RetryIdentity::None, Operation::Confirm { ticket });
             assert!(matches!(answer, Answer::Granted(_)), "{answer:?}");
         }
     }
@@ -294,16 +317,16 @@ fn a_conversion_whose_caller_left_is_not_kept_for_long() {
     let shared = || acquire("a", Shared, Lifetime::Static, 0);
     let [one, two] = [(); 2].map(|()| world.granted(RetryIdentity::None, shared()).fence);
     let (ticket, _) = world.queued(key(1), convert(one, &[("a", Exclusive)], WAIT_MS));
-    world.free(two);
-    assert_eq!(world.left(ticket, false), []);
-    assert_eq!(world.pass(OFFER_MS - 1), []);
-    assert_eq!(world.pass(1), [cancelled(ticket)]);
+    world.release_holder(two);
+    assert_eq!(world.report_client_left(ticket, false), []);
+    assert_eq!(world.advance(OFFER_MS - 1), []);
+    assert_eq!(world.advance(1), [cancelled(ticket)]);
 }
 
 /// A claim for any of two locks was offered one of them while its server hung.
 #[test]
 fn a_claim_for_any_that_comes_back_waits_for_all_of_them_again() {
-    let (mut world, alice) = held();
+    let (mut world, alice) = world_with_holder();
     let other = world.granted(
         RetryIdentity::None,
         acquire("b", Exclusive, Lifetime::Static, 0),
@@ -316,44 +339,47 @@ fn a_claim_for_any_that_comes_back_waits_for_all_of_them_again() {
         ..both
     });
     let (ticket, _) = world.queued(key(1), any);
-    world.free(alice);
-    assert_eq!(world.pass(ANSWER_MS), [Event::PassedOver { ticket }]);
+    world.release_holder(alice);
+    assert_eq!(world.advance(ANSWER_MS), [Event::PassedOver { ticket }]);
     let forever = acquire("a", Exclusive, Lifetime::Static, 0);
     world.granted(RetryIdentity::None, forever);
-    world.told(RetryIdentity::None, Operation::Confirm { ticket });
+    world.execute_with_events(RetryIdentity::None, Operation::Confirm { ticket });
     assert_eq!(world.inspect("b").waiters[0].ticket, ticket);
-    let (_, events) = world.told(RetryIdentity::None, release("b", other.fence));
+    let (_, events) = world.execute_with_events(RetryIdentity::None, release("b", other.fence));
     assert_eq!(events, [Event::Offered { ticket }]);
 }
 
 /// The server restarted while the offer was valid. A client without a key cannot come back.
 #[test]
 fn a_claim_whose_server_forgot_its_offer_ends() {
-    let (mut world, alice) = held();
-    let (nameless, named) = (world.waits(RetryIdentity::None), world.waits(key(1)));
-    assert_eq!(world.free(alice), [Event::Offered { ticket: nameless }]);
+    let (mut world, alice) = world_with_holder();
+    let (nameless, named) = (world.enqueue(RetryIdentity::None), world.enqueue(key(1)));
+    assert_eq!(
+        world.release_holder(alice),
+        [Event::Offered { ticket: nameless }]
+    );
     world.boot = 2;
-    world.ask(
+    world.execute(
         RetryIdentity::None,
         acquire("b", Exclusive, Lifetime::Static, 0),
     );
     let passed = Event::PassedOver { ticket: named };
-    assert_eq!(world.pass(ANSWER_MS), [cancelled(nameless), passed]);
-    let kept = u64::try_from(POSITION_KEPT.as_millis()).unwrap();
-    assert_eq!(world.pass(kept - 1), []);
-    assert_eq!(world.pass(1), [cancelled(named)]);
+    assert_eq!(world.advance(ANSWER_MS), [cancelled(nameless), passed]);
+    let kept = u64::try_from(POSITION_RETENTION.as_millis()).unwrap();
+    assert_eq!(world.advance(kept - 1), []);
+    assert_eq!(world.advance(1), [cancelled(named)]);
 }
 
 /// The server restarted, and takes a retry of the request in the same entry in which the offer
 /// expires.
 #[test]
 fn a_request_that_comes_as_the_offer_runs_out_keeps_its_claim() {
-    let (mut world, alice) = held();
-    let ticket = world.waits(key(1));
-    world.free(alice);
+    let (mut world, alice) = world_with_holder();
+    let ticket = world.enqueue(key(1));
+    world.release_holder(alice);
     (world.boot, world.ms) = (2, world.ms + ANSWER_MS);
     let wait = acquire("a", Exclusive, LEASE, WAIT_MS);
-    let (answer, _) = world.told(key(1), wait);
+    let (answer, _) = world.execute_with_events(key(1), wait);
     assert_eq!(answer, Answer::Offered { ticket });
 }
 
@@ -369,14 +395,14 @@ fn a_claim_that_comes_back_closes_no_cycle() {
         )
         .fence;
     let both = [("a", Exclusive), ("b", Exclusive)];
-    let (ticket, _) = world.queued(key(1), urgent(9, claim(&both, WAIT_MS)));
-    world.left(ticket, false);
-    let session = world.session_of(600_000, "one", false);
+    let (ticket, _) = world.queued(key(1), with_priority(9, claim(&both, WAIT_MS)));
+    world.report_client_left(ticket, false);
+    let session = world.session_with_threads(600_000, "one", false);
     let own = |name, wait_ms| acquire(name, Exclusive, Lifetime::Session, wait_ms);
     world.granted(numbered(session, 1, 0), own("a", 0));
     world.queued(numbered(session, 2, 0), own("b", WAIT_MS));
-    world.queued(key(1), urgent(9, claim(&both, WAIT_MS)));
-    let (_, events) = world.told(RetryIdentity::None, release("b", free));
+    world.queued(key(1), with_priority(9, claim(&both, WAIT_MS)));
+    let (_, events) = world.execute_with_events(RetryIdentity::None, release("b", free));
     let has_it = |event: &Event| {
         matches!(
             event,
@@ -391,41 +417,48 @@ fn a_claim_that_comes_back_closes_no_cycle() {
 
 #[test]
 fn a_claim_of_a_session_keeps_its_position_if_its_client_leaves_during_an_offer() {
-    let (mut world, alice) = held();
-    let session = world.session_of(600_000, "one", false);
+    let (mut world, alice) = world_with_holder();
+    let session = world.session_with_threads(600_000, "one", false);
     let forever = acquire("a", Exclusive, Lifetime::Static, WAIT_MS);
     let (ticket, _) = world.queued(numbered(session, 1, 0), forever);
-    world.waits(key(1));
-    assert!(world.free(alice).contains(&Event::Offered { ticket }));
-    let events = world.left(ticket, false);
+    world.enqueue(key(1));
+    assert!(
+        world
+            .release_holder(alice)
+            .contains(&Event::Offered { ticket })
+    );
+    let events = world.report_client_left(ticket, false);
     let has_it = |event: &Event| matches!(event, Event::Ended { ticket: own, answer: Answer::Granted(_) } if *own == ticket);
     assert!(events.iter().any(has_it), "{events:?}");
 }
 
 #[test]
 fn a_claim_whose_wait_ended_during_its_offer_ends_when_its_client_leaves() {
-    let (mut world, alice) = held();
+    let (mut world, alice) = world_with_holder();
     let (late, _) = world.queued(key(1), acquire("a", Exclusive, LEASE, 100));
-    world.waits(key(2));
-    world.waits(key(3));
-    assert_eq!(world.free(alice), [Event::Offered { ticket: late }]);
-    world.pass(200);
-    let events = world.left(late, false);
+    world.enqueue(key(2));
+    world.enqueue(key(3));
+    assert_eq!(
+        world.release_holder(alice),
+        [Event::Offered { ticket: late }]
+    );
+    world.advance(200);
+    let events = world.report_client_left(late, false);
     let has_ended = |event: &Event| matches!(event, Event::Ended { ticket, .. } if *ticket == late);
     assert!(events.iter().any(has_ended), "{events:?}");
 }
 
 #[test]
 fn a_returning_claim_is_refused_if_it_closes_a_cycle_at_every_position() {
-    let (mut world, alice) = held();
-    let session = world.session_of(600_000, "one", false);
+    let (mut world, alice) = world_with_holder();
+    let session = world.session_with_threads(600_000, "one", false);
     world.granted(
         numbered(session, 1, 0),
         acquire("b", Exclusive, Lifetime::Session, 0),
     );
     let forever = acquire("a", Exclusive, Lifetime::Static, WAIT_MS);
     let (ticket, _) = world.queued(numbered(session, 2, 0), forever);
-    assert_eq!(world.free(alice), [Event::Offered { ticket }]);
+    assert_eq!(world.release_holder(alice), [Event::Offered { ticket }]);
     // This claim waits for the session's lock, and goes first once the offer is over.
     let both = ["a", "b"].map(|name| Part {
         key: Key::from_path(name).unwrap(),
@@ -437,7 +470,7 @@ fn a_returning_claim_is_refused_if_it_closes_a_cycle_at_every_position() {
         ..Acquire::of(LockSet::new(both.to_vec()).unwrap(), LEASE)
     };
     world.queued(key(1), Operation::Acquire(urgent));
-    let events = world.left(ticket, false);
+    let events = world.report_client_left(ticket, false);
     let is_refused = |event: &Event| {
         matches!(
             event,

@@ -28,18 +28,18 @@ fn genesis() -> SharedConfig {
 }
 
 fn full() -> Machine {
-    Machine::with_limits(limits()).in_cluster(genesis())
+    Machine::with_limits(limits()).with_genesis(genesis())
 }
 
 fn witness() -> Machine {
-    full().in_form(StateScope::Witness)
+    full().with_scope(StateScope::Witness)
 }
 
 /// A random command: its kind, and two numbers that select its details.
 type Choice = (u8, u8, u8);
 
 fn operation((kind, a, b): Choice, shared: &SharedConfig) -> Operation {
-    let mark = shared.mark().change.get();
+    let mark = shared.version().change.get();
     // The present configuration, an earlier one, or one that never existed.
     let expect = ChangeId::new(mark.saturating_sub(u64::from(b % 3)));
     let change = match a % 4 {
@@ -94,7 +94,7 @@ fn entry(machine: &Machine, ms: u64, choices: &[Choice], sent: &mut Vec<Bytes>) 
                 principal: Bytes::new(),
                 client: RetryIdentity::None,
                 command_id,
-                operation: operation(*choice, machine.shared()),
+                operation: operation(*choice, machine.shared_config()),
             })
         });
         sent.push(command.clone());
@@ -108,7 +108,7 @@ fn entry(machine: &Machine, ms: u64, choices: &[Choice], sent: &mut Vec<Bytes>) 
 /// membership does not change.
 fn stop(machine: &Machine) -> Option<Entry> {
     let next = machine
-        .shared()
+        .shared_config()
         .next_membership(machine.applied().next(), |_| true)?;
     assert!(
         next.seats()
@@ -129,13 +129,13 @@ fn apply(machine: &mut Machine, entry: &Entry) -> Vec<Event> {
     events
 }
 
-fn agree(full: &Machine, witness: &Machine) -> Result<(), TestCaseError> {
-    prop_assert_eq!(full.shared(), witness.shared());
+fn check_same_config(full: &Machine, witness: &Machine) -> Result<(), TestCaseError> {
+    prop_assert_eq!(full.shared_config(), witness.shared_config());
     prop_assert_eq!(full.applied(), witness.applied());
     prop_assert_eq!(full.stamp(), witness.stamp());
     prop_assert_eq!(full.snapshots.log_bytes(), witness.snapshots.log_bytes());
     prop_assert_eq!(full.grace, witness.grace);
-    prop_assert_eq!(full.started(), witness.started());
+    prop_assert_eq!(full.last_leader_start(), witness.last_leader_start());
     prop_assert_eq!(full.fence_floor, witness.fence_floor);
     prop_assert_eq!(full.unreadable, witness.unreadable);
     let seen = |machine: &Machine| -> Vec<_> {
@@ -156,7 +156,7 @@ fn agree(full: &Machine, witness: &Machine) -> Result<(), TestCaseError> {
 }
 
 /// The answers to changes of the configuration.
-fn of_changes(events: &[Event]) -> Vec<&Event> {
+fn config_answers(events: &[Event]) -> Vec<&Event> {
     let is_of_change = |event: &&Event| match event {
         Event::Answered { answer, .. } => matches!(
             answer,
@@ -175,7 +175,7 @@ fn of_changes(events: &[Event]) -> Vec<&Event> {
 }
 
 proptest! {
-    #![proptest_config(crate::base::test_cases::cases(100))]
+    #![proptest_config(crate::base::test_cases::config_with_cases(100))]
 
     #[test]
     fn all_that_it_keeps_is_what_the_others_have(
@@ -188,7 +188,7 @@ proptest! {
             ms += step;
             let entry = match step % 8 {
                 0 => Entry::leader_start(
-                    Ballot::opening(full.shared().epoch()).above(NodeId::new(1 + step % 3)),
+                    Ballot::epoch_floor(full.shared_config().epoch()).next_for(NodeId::new(1 + step % 3)),
                     ClusterTime::ZERO.plus(Duration::from_millis(ms)),
                     &log_codec::encode_start(Fence::new(1 << 20), Level::LATEST),
                 ),
@@ -196,12 +196,12 @@ proptest! {
                 _ => entry(&full, ms, choices, &mut sent),
             };
             let (ours, theirs) = (apply(&mut full, &entry), apply(&mut witness, &entry));
-            prop_assert_eq!(of_changes(&ours), theirs.iter().collect::<Vec<_>>());
+            prop_assert_eq!(config_answers(&ours), theirs.iter().collect::<Vec<_>>());
             prop_assert_eq!(full.snapshot_due(), witness.snapshot_due());
-            agree(&full, &witness)?;
+            check_same_config(&full, &witness)?;
             if number == restore_at {
-                let mut restored = read(&WrittenSnapshot::of(&mut full)).unwrap();
-                agree(&full, &restored)?;
+                let mut restored = restore_as_witness(&WrittenSnapshot::from_machine(&mut full)).unwrap();
+                check_same_config(&full, &restored)?;
                 core::mem::swap(&mut restored, &mut witness);
             }
         }
@@ -210,30 +210,30 @@ proptest! {
     }
 }
 
-fn read(written: &WrittenSnapshot) -> Result<Machine, RestoreError> {
+fn restore_as_witness(written: &WrittenSnapshot) -> Result<Machine, RestoreError> {
     let restore = SnapshotRestorer::new(written.id.unwrap(), limits(), Seed::new(1));
-    let mut restore = restore.in_form(StateScope::Witness);
+    let mut restore = restore.with_scope(StateScope::Witness);
     let mut chunks = written.chunks.iter();
-    chunks.try_for_each(|chunk| restore.chunk(chunk))?;
+    chunks.try_for_each(|chunk| restore.read_chunk(chunk))?;
     restore.finish()
 }
 
 /// A snapshot of some locks, in many chunks.
-fn written() -> WrittenSnapshot {
+fn sample_snapshot() -> WrittenSnapshot {
     let mut world = World::with_limits(limits());
     for name in ["a", "b", "c", "d"] {
         world.granted(RetryIdentity::None, lease(name));
     }
-    WrittenSnapshot::of(&mut world.machine)
+    WrittenSnapshot::from_machine(&mut world.machine)
 }
 
 #[test]
 fn a_snapshot_is_read_to_where_the_locks_begin_and_its_hash_to_the_end() {
-    let written = written();
-    let machine = read(&written).unwrap();
+    let written = sample_snapshot();
+    let machine = restore_as_witness(&written).unwrap();
     assert_eq!(machine.applied(), written.id.unwrap().slot);
     assert_eq!(
-        (machine.form(), machine.locks_len()),
+        (machine.scope(), machine.locks_len()),
         (StateScope::Witness, 0)
     );
 
@@ -242,29 +242,29 @@ fn a_snapshot_is_read_to_where_the_locks_begin_and_its_hash_to_the_end() {
     let mut last = other.chunks.pop().unwrap().to_vec();
     last[0] ^= 1;
     other.chunks.push(last.into());
-    let found = read(&other).unwrap_err();
+    let found = restore_as_witness(&other).unwrap_err();
     assert!(matches!(found, RestoreError::Hash { .. }), "{found}");
 }
 
 #[test]
 fn a_snapshot_that_ends_before_the_locks_is_none() {
-    let mut written = written();
+    let mut written = sample_snapshot();
     written.chunks.truncate(1);
-    let found = read(&written).unwrap_err();
+    let found = restore_as_witness(&written).unwrap_err();
     assert!(matches!(found, RestoreError::Ends { .. }), "{found}");
 }
 
 #[test]
 fn a_snapshot_of_another_slot_is_not_this_one() {
-    let mut written = written();
+    let mut written = sample_snapshot();
     let slot = written.id.unwrap().slot.next();
     written.id.as_mut().unwrap().slot = slot;
-    let found = read(&written).unwrap_err();
+    let found = restore_as_witness(&written).unwrap_err();
     assert!(matches!(found, RestoreError::Slot { .. }), "{found}");
 }
 
 #[test]
 #[should_panic(expected = "only a server with the whole state writes a snapshot")]
 fn it_writes_no_snapshot() {
-    witness().open_snapshot();
+    witness().begin_snapshot();
 }

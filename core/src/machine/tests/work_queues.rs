@@ -1,9 +1,9 @@
 //! Work queues: items in channels, and their workers.
 
-use super::limit_claims::{give_back, offers, pairs, set};
+use super::limit_claims::{offers, pairs, release_grant, set};
 use super::*;
 use crate::base::ids::ItemId;
-use crate::base::limits::FAILED_KEPT;
+use crate::base::limits::FAILED_ITEM_RETENTION;
 use crate::machine::work_queue::{ItemState, ItemView};
 use crate::protocol::answer::Table;
 use crate::protocol::command::Write;
@@ -90,7 +90,7 @@ fn fail(grant: &Granted) -> Operation {
 
 impl World {
     fn push(&mut self, name: &str, data: &str, how: PushOptions) -> ItemId {
-        match self.ask(RetryIdentity::None, push(name, data, how)) {
+        match self.execute(RetryIdentity::None, push(name, data, how)) {
             Answer::Pushed { item, .. } => item,
             other => panic!("{other:?}"),
         }
@@ -104,7 +104,7 @@ impl World {
     }
 
     fn data_of(&self, grant: &Granted) -> String {
-        let item = self.machine.item_taken(ZoneId::new(0), grant.fence);
+        let item = self.machine.item_view_by_fence(ZoneId::new(0), grant.fence);
         String::from_utf8(item.unwrap().data.into()).unwrap()
     }
 
@@ -122,9 +122,9 @@ impl World {
     fn drain(&mut self, order: ChannelOrder) -> Vec<String> {
         let mut all = Vec::new();
         let next = || Operation::Acquire(worker("", order, 0));
-        while let Answer::Granted(grant) = self.ask(RetryIdentity::None, next()) {
+        while let Answer::Granted(grant) = self.execute(RetryIdentity::None, next()) {
             all.push(self.data_of(&grant));
-            self.ask(RetryIdentity::None, done(&grant));
+            self.execute(RetryIdentity::None, done(&grant));
             self.restart();
         }
         all
@@ -138,7 +138,7 @@ impl World {
     }
 
     fn retry_ms(&mut self, grant: &Granted) -> Option<u64> {
-        match self.ask(RetryIdentity::None, fail(grant)) {
+        match self.execute(RetryIdentity::None, fail(grant)) {
             Answer::AttemptFailed { retry_ms, .. } => retry_ms,
             other => panic!("{other:?}"),
         }
@@ -153,32 +153,32 @@ fn a_channel_has_one_worker_at_a_time_and_keeps_its_order() {
     assert_eq!(first.key(), &channel("a"));
     assert!(world.is_idle());
     world.restart();
-    world.ask(RetryIdentity::None, done(&first));
+    world.execute(RetryIdentity::None, done(&first));
     assert_eq!(world.refusal_of(done(&first)), Refusal::NotHeld);
     let second = world.take("a2");
     assert!(second.fence > first.fence);
     for grant in [second, other] {
-        world.ask(RetryIdentity::None, done(&grant));
+        world.execute(RetryIdentity::None, done(&grant));
     }
-    assert_eq!(world.machine.work_queues(ClusterTime::ZERO).count(), 0);
+    assert_eq!(world.machine.work_queue_views(ClusterTime::ZERO).count(), 0);
     assert_eq!(world.machine.locks_len(), 0);
 }
 
 #[test]
 fn retries_of_a_push_a_take_and_a_report_happen_once() {
     let mut world = World::new();
-    let pushed = world.ask(key(1), push("a", "a1", PushOptions::default()));
+    let pushed = world.execute(key(1), push("a", "a1", PushOptions::default()));
     world.push_all(&["b1"]);
     let grant = world.granted(key(2), take());
     world.restart();
     assert_eq!(
-        world.ask(key(1), push("a", "a1", PushOptions::default())),
+        world.execute(key(1), push("a", "a1", PushOptions::default())),
         pushed
     );
     assert_eq!(world.granted(key(2), take()).fence, grant.fence);
-    let completed = world.ask(key(3), done(&grant));
+    let completed = world.execute(key(3), done(&grant));
     world.restart();
-    assert_eq!(world.ask(key(3), done(&grant)), completed);
+    assert_eq!(world.execute(key(3), done(&grant)), completed);
     assert_eq!(world.drain(ChannelOrder::Oldest), ["b1"]);
 }
 
@@ -192,9 +192,9 @@ fn the_pause_after_a_failure_doubles_up_to_five_minutes_and_holds_the_channel() 
     {
         let grant = world.take("a1");
         assert_eq!(world.retry_ms(&grant), Some(seconds * 1000));
-        world.pass(seconds * 1000 - 1);
+        world.advance(seconds * 1000 - 1);
         assert!(world.is_idle());
-        world.pass(1);
+        world.advance(1);
     }
 }
 
@@ -212,7 +212,7 @@ fn an_item_that_is_retried_at_the_back_lets_the_others_go_first() {
     let grant = world.take("a1");
     world.retry_ms(&grant);
     world.push_all(&["a2"]);
-    world.pass(1000);
+    world.advance(1000);
     world.push_all(&["a3"]);
     assert_eq!(world.drain(ChannelOrder::Oldest), ["a2", "a1", "a3"]);
 }
@@ -230,20 +230,20 @@ fn a_lost_lease_is_a_failed_attempt_and_a_release_is_none() {
     );
     for _ in 0..3 {
         let grant = world.take("a1");
-        world.ask(RetryIdentity::None, give_back(&grant));
+        world.execute(RetryIdentity::None, release_grant(&grant));
     }
     let lost = world.take("a1");
-    world.pass(10_000);
+    world.advance(10_000);
     assert_eq!(world.refusal_of(done(&lost)), Refusal::NotHeld);
     assert!(world.is_idle());
-    world.pass(1000);
+    world.advance(1000);
     let last = world.take("a1");
     assert_eq!(world.retry_ms(&last), None);
     world.restart();
     let failed = world.items();
     assert_eq!(failed[0].state, ItemState::Failed);
     assert_eq!((failed[0].id, failed[0].attempts), (item, 2));
-    world.ask(
+    world.execute(
         RetryIdentity::None,
         Operation::RetryItem {
             queue: queue(),
@@ -269,9 +269,9 @@ fn a_failed_item_leaves_its_channel_and_is_kept_for_seven_days() {
     let grant = world.take("a1");
     world.retry_ms(&grant);
     assert_eq!(world.drain(ChannelOrder::Oldest), ["a2"]);
-    world.pass(FAILED_KEPT.as_millis() as u64 - 1);
+    world.advance(FAILED_ITEM_RETENTION.as_millis() as u64 - 1);
     assert_eq!(world.items().len(), 1);
-    world.pass(1);
+    world.advance(1);
     assert_eq!(world.items(), []);
 }
 
@@ -279,12 +279,12 @@ fn a_failed_item_leaves_its_channel_and_is_kept_for_seven_days() {
 fn a_lock_delay_keeps_the_channel_of_a_lost_worker_closed() {
     let mut world = World::new();
     world.push_all(&["a1"]);
-    world.granted(RetryIdentity::None, delayed(5000, take()));
+    world.granted(RetryIdentity::None, with_lock_delay(5000, take()));
     let (ticket, _) = world.queued(RetryIdentity::None, wait(""));
-    world.pass(10_000);
+    world.advance(10_000);
     world.restart();
-    assert_eq!(offers(&world.pass(4999)), []);
-    assert_eq!(offers(&world.pass(1)), [ticket]);
+    assert_eq!(offers(&world.advance(4999)), []);
+    assert_eq!(offers(&world.advance(1)), [ticket]);
 }
 
 #[test]
@@ -312,7 +312,7 @@ fn a_replacement_ends_a_pause_and_never_begins_one() {
     world.push("a", "v1", later(1000));
     world.push("a", "v2", later(9000));
     assert!(world.is_idle());
-    world.pass(1000);
+    world.advance(1000);
     world.push("a", "v3", later(9000));
     let grant = world.take("v3");
     world.retry_ms(&grant);
@@ -402,7 +402,7 @@ fn a_full_queue_refuses_a_push_and_still_takes_a_replacement() {
 
 #[test]
 fn an_entry_of_the_second_level_makes_a_bounded_number_of_searches() {
-    let mut world = World::at(
+    let mut world = World::at_level(
         Level::IN_TIME,
         Limits {
             deadlock_visits: 1,
@@ -435,7 +435,7 @@ fn assert_golden(file: &str, lines: &str) {
 /// The bytes of the log and of snapshots never change.
 #[test]
 fn limits_and_items_have_golden_bytes() {
-    let mut world = World::at(Level::IN_TIME, Limits::default());
+    let mut world = World::at_level(Level::IN_TIME, Limits::default());
     let mut lines = String::new();
     let mut line = |name: &str, bytes: &[u8]| lines += &golden_line(name, bytes);
     let how = PushOptions {
@@ -491,11 +491,11 @@ fn limits_and_items_have_golden_bytes() {
     for (id, (name, operation)) in (1..).zip(operations) {
         let command = world.encode(Validity::ALWAYS, key(id), operation);
         line(name, &command);
-        world.entry(EntryKind::Batch, &[command]);
+        world.apply_entry(EntryKind::Batch, &[command]);
     }
     line(
         "snapshot",
-        &snapshots::WrittenSnapshot::of(&mut world.machine).bytes(),
+        &snapshots::WrittenSnapshot::from_machine(&mut world.machine).bytes(),
     );
     world.restart();
     let golden = include_str!("../../../../tests/vectors/work_queues.txt");
@@ -505,8 +505,8 @@ fn limits_and_items_have_golden_bytes() {
 #[test]
 fn a_snapshot_with_a_wrong_byte_is_refused_or_is_a_possible_state() {
     let mut world = World::new();
-    world.limit("per-name", "name", 1);
-    world.limit("per-name/b", r#"name="b""#, 1);
+    world.set_limit("per-name", "name", 1);
+    world.set_limit("per-name/b", r#"name="b""#, 1);
     world.push_all(&["a1", "a2", "b1"]);
     world.push(
         "c",
@@ -524,10 +524,10 @@ fn a_snapshot_with_a_wrong_byte_is_refused_or_is_a_possible_state() {
     world.retry_ms(&second);
     world.queued(key(2), wait(""));
     world.queued(key(3), wait("x=any"));
-    world.told(RetryIdentity::None, push("d", "d1", PushOptions::default()));
+    world.execute_with_events(RetryIdentity::None, push("d", "d1", PushOptions::default()));
     let limited = LockSet::one(pairs(r#"name="d""#).limited(1).unwrap(), Shared);
     let limited = Acquire::of(limited, LEASE);
-    world.ask(key(4), Operation::Acquire(limited.clone()));
+    world.execute(key(4), Operation::Acquire(limited.clone()));
     world.queued(
         key(5),
         Operation::Acquire(Acquire {
@@ -535,11 +535,11 @@ fn a_snapshot_with_a_wrong_byte_is_refused_or_is_a_possible_state() {
             ..limited
         }),
     );
-    let bytes = snapshots::WrittenSnapshot::of(&mut world.machine).bytes();
-    assert_eq!(snapshots::refused_or_written(&bytes), None);
-    for at in crate::base::test_cases::sample(2..bytes.len()) {
+    let bytes = snapshots::WrittenSnapshot::from_machine(&mut world.machine).bytes();
+    assert_eq!(snapshots::restore_forged(&bytes), None);
+    for at in crate::base::test_cases::sample_cases(2..bytes.len()) {
         let mut changed = bytes.clone();
         changed[at] ^= 1;
-        snapshots::refused_or_written(&changed);
+        snapshots::restore_forged(&changed);
     }
 }

@@ -121,7 +121,7 @@ fn tags(bits: u8) -> Tags {
 }
 
 /// Makes a claim valid: drops options that its modes or its life do not allow.
-pub(super) fn sound(mut operation: Operation) -> Operation {
+pub(super) fn make_valid(mut operation: Operation) -> Operation {
     if let Operation::Acquire(acquire) = &mut operation {
         let has_permits = |part: &Part| matches!(part.mode, Mode::Permits { .. });
         let by_permits = acquire.parts.iter().any(has_permits);
@@ -297,18 +297,18 @@ impl Workload {
             return command;
         }
         if (150..215).contains(&kind)
-            && let Some(command) = self.again(a, c)
+            && let Some(command) = self.reentrant_command(a, c)
         {
             return command;
         }
         let few = (120..150).contains(&kind);
-        let few = few.then(|| self.of_few_permits(b, c));
+        let few = few.then(|| self.scarce_permits_operation(b, c));
         let client = self.client((kind >> 4, b ^ c.rotate_left(3)));
         let client = few.as_ref().map_or(client, |_| RetryIdentity::None);
         self.seq += 2;
         let operation = few
             .clone()
-            .unwrap_or_else(|| sound(self.operation(choice, client)));
+            .unwrap_or_else(|| make_valid(self.operation(choice, client)));
         let is_servers = matches!(operation, Operation::Detach { .. });
         let command = Command {
             validity: Validity::ALWAYS,
@@ -333,7 +333,7 @@ impl Workload {
 
     /// A re-entrant claim of the newest session. It repeats the last such claim for the same locks,
     /// for less, or for others. Sometimes a release of a recent grant instead.
-    fn again(&mut self, a: u8, c: u8) -> Option<Command> {
+    fn reentrant_command(&mut self, a: u8, c: u8) -> Option<Command> {
         let session = *self.sessions.last()?;
         let by_it = |command: &&Command| {
             matches!(command.client, RetryIdentity::Session { id, .. } if id == session)
@@ -380,7 +380,7 @@ impl Workload {
                     fence,
                     all: false,
                 },
-                _ => sound(Operation::Acquire(acquire)),
+                _ => make_valid(Operation::Acquire(acquire)),
             },
         };
         self.sent.push(command.clone());
@@ -389,7 +389,7 @@ impl Workload {
 
     /// Applies one entry, and checks the tables and the history of the locks.
     pub(super) fn step(&mut self, time: u8, choices: &[Choice]) {
-        self.pass(time);
+        self.advance(time);
         // Some entries have an older time, as if a later leader had proposed them again.
         let back = if time >= 240 { 700 } else { 0 };
         let stamp = ClusterTime::ZERO.plus(Duration::from_millis(self.ms.saturating_sub(back)));
@@ -415,16 +415,16 @@ impl Workload {
         for (zone, follower) in (0..).zip(&mut self.followers) {
             follower.follow(&self.machine, ZoneId::new(zone));
         }
-        self.learn(&events);
+        self.record_events(&events);
         self.entry = Some(entry);
         self.events = events;
     }
 
-    fn pass(&mut self, time: u8) {
+    fn advance(&mut self, time: u8) {
         self.ms += STEPS_MS[time as usize % STEPS_MS.len()];
     }
 
-    pub(super) fn learn(&mut self, events: &[Event]) {
+    pub(super) fn record_events(&mut self, events: &[Event]) {
         for event in events {
             match event {
                 Event::Answered { answer, .. } | Event::Ended { answer, .. } => match answer {
@@ -447,7 +447,7 @@ impl Workload {
 }
 
 proptest! {
-    #![proptest_config(crate::base::test_cases::cases(100))]
+    #![proptest_config(crate::base::test_cases::config_with_cases(100))]
 
     /// Whatever bytes are in the log, every server treats them alike, and the machine stays sound.
     #[test]
@@ -456,9 +456,9 @@ proptest! {
         hits in prop::collection::vec((any::<prop::sample::Index>(), any::<u8>()), 60),
     ) {
         let mut load = Workload::new(Limits::default());
-        let mut twin = Machine::seeded(Seed::new(9));
+        let mut twin = Machine::with_seed(Seed::new(9));
         for ((time, choices), (at, byte)) in entries.into_iter().zip(hits) {
-            load.pass(time);
+            load.advance(time);
             let mut encoded = vec![];
             for choice in choices {
                 let mut bytes = log_codec::encode(&load.command(choice)).to_vec();
@@ -476,7 +476,7 @@ proptest! {
             prop_assert_eq!(&events, &twins);
             prop_assert_eq!(load.machine.state_hash(), twin.state_hash());
             prop_assert_eq!(load.machine.audit(), Ok(()));
-            load.learn(&events);
+            load.record_events(&events);
         }
     }
 }

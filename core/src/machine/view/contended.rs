@@ -31,7 +31,7 @@ impl Machine {
     pub fn most_contended(&self, count: usize) -> Vec<ContendedLock> {
         let mut longest: Vec<(u32, &WaitQueue)> = Vec::with_capacity(count + 1);
         for (_, queue) in self.queues.iter_in(0..QUEUES_SCANNED_MAX) {
-            let waiting = queue_tree::count(self.queues.entries(), queue.entries);
+            let waiting = queue_tree::subtree_len(self.queues.entries(), queue.entries);
             let before = longest.partition_point(|(other, _)| *other >= waiting);
             if before < count {
                 longest.insert(before, (waiting, queue));
@@ -39,7 +39,7 @@ impl Machine {
             }
         }
         let longest = longest.into_iter();
-        let contended = longest.map(|(waiting, queue)| self.contended(queue, waiting.into()));
+        let contended = longest.map(|(waiting, queue)| self.contended_view(queue, waiting.into()));
         contended.collect()
     }
 
@@ -55,15 +55,15 @@ impl Machine {
                 largest.truncate(count);
             }
         }
-        let view = |(_, zone, name)| Some((zone, self.work_queue(zone, name, now)?));
+        let view = |(_, zone, name)| Some((zone, self.work_queue_view(zone, name, now)?));
         largest.into_iter().filter_map(view).collect()
     }
 
-    fn contended(&self, queue: &WaitQueue, waiting: u64) -> ContendedLock {
+    fn contended_view(&self, queue: &WaitQueue, waiting: u64) -> ContendedLock {
         let lock = self.locks.at(queue.lock);
         let grants = || self.grants.holders(lock).map(|(grant, _)| grant);
-        let holder = grants().find(|grant| !grant.is_lost() && self.is_alive(grant));
-        let is_delayed = |grant: &&_| self.delay_left(grant, self.stamp).is_some();
+        let holder = grants().find(|grant| !grant.is_lost() && self.is_grant_alive(grant));
+        let is_delayed = |grant: &&_| self.lock_delay_left(grant, self.stamp).is_some();
         let holder = holder.or_else(|| grants().find(is_delayed));
         let name = holder.map_or(&[][..], |grant| self.holder_name(grant));
         ContendedLock {

@@ -207,15 +207,14 @@ pub(in crate::machine) struct ZoneHistories {
 }
 
 impl EventHead {
-    /// The size of its texts.
-    pub(crate) fn len(&self) -> usize {
+    pub(crate) fn text_len(&self) -> usize {
         self.lens.iter().map(|len| usize::from(*len)).sum()
     }
 }
 
 impl ZoneHistories {
     /// An empty record for a machine that was restored at this slot.
-    pub(in crate::machine) const fn since(slot: Slot) -> Self {
+    pub(in crate::machine) const fn starting_at(slot: Slot) -> Self {
         Self {
             of: BTreeMap::new(),
             killed: BTreeMap::new(),
@@ -242,20 +241,25 @@ impl ZoneHistories {
 }
 
 impl ZoneHistory {
-    /// The last event that was forgotten.
-    pub(crate) const fn forgotten(&self) -> EventId {
+    pub(crate) const fn last_forgotten(&self) -> EventId {
         self.forgotten
     }
 
-    /// The events after a position.
-    pub(crate) fn after(&self, moment: EventId) -> impl DoubleEndedIterator<Item = &EventHead> {
+    pub(crate) fn events_after(
+        &self,
+        moment: EventId,
+    ) -> impl DoubleEndedIterator<Item = &EventHead> {
         let first = self.heads.partition_point(|head| head.moment <= moment);
         self.heads.range(first..)
     }
 
     /// The average time between the last grants of a lock, and the time of the latest one. It
     /// checks at most `looks` events.
-    pub(crate) fn pace(&self, key: &[u8], looks: usize) -> Option<(Duration, ClusterTime)> {
+    pub(crate) fn grant_interval(
+        &self,
+        key: &[u8],
+        looks: usize,
+    ) -> Option<(Duration, ClusterTime)> {
         let last = self.heads.iter().rev().take(looks);
         let last = last.inspect(|_| self.visits.add(1));
         let granted =
@@ -288,7 +292,7 @@ impl ZoneHistory {
     }
 
     /// An event with its texts.
-    pub(crate) fn transition(&self, head: &EventHead) -> LockEvent {
+    pub(crate) fn to_event(&self, head: &EventHead) -> LockEvent {
         let [key, holder, by, reason] = self.texts(head);
         let text = |bytes| String::from_utf8_lossy(bytes).into_owned();
         LockEvent {
@@ -371,18 +375,18 @@ struct ClaimEvent<'a> {
 
 impl Machine {
     /// Records an event for all locks of a grant.
-    pub(in crate::machine) fn note_grant(
+    pub(in crate::machine) fn record_grant_event(
         &mut self,
         at: Ref<Grant>,
         what: LockEventKind,
         cause: Option<&Cause>,
     ) {
-        self.note_some(at, what, cause, |_| true);
-        self.note_end(at, what);
+        self.record_grant_event_for(at, what, cause, |_| true);
+        self.record_hold_time(at, what);
     }
 
     /// Records an event for some locks of a grant.
-    pub(in crate::machine) fn note_some(
+    pub(in crate::machine) fn record_grant_event_for(
         &mut self,
         at: Ref<Grant>,
         what: LockEventKind,
@@ -390,7 +394,7 @@ impl Machine {
         which: impl Fn(Ref<Lock>) -> bool,
     ) {
         let zone = self.grants.at(at).zone;
-        self.note(zone, |machine, history| {
+        self.record_in_history(zone, |machine, history| {
             let grant = machine.grants.at(at);
             let is_lost = matches!(
                 what,
@@ -416,7 +420,7 @@ impl Machine {
     }
 
     /// Records which operator ended a session, for the events of its locks.
-    pub(in crate::machine) fn note_kill(&mut self, session: SessionId, cause: &Cause) {
+    pub(in crate::machine) fn record_kill(&mut self, session: SessionId, cause: &Cause) {
         self.histories.killed.insert(session, cause.clone());
     }
 
@@ -433,11 +437,11 @@ impl Machine {
     }
 
     /// Records that data was written on a lock.
-    pub(in crate::machine) fn note_written(&mut self, command: &Command, write: &Write) {
-        self.note(command.zone, |machine, history| {
+    pub(in crate::machine) fn record_write_event(&mut self, command: &Command, write: &Write) {
+        self.record_in_history(command.zone, |machine, history| {
             let grant = write
                 .fence
-                .and_then(|fence| machine.grant_under(command.zone, fence));
+                .and_then(|fence| machine.grant_by_fence(command.zone, fence));
             let holder = grant.map(|at| machine.holder_name(machine.grants.at(at)));
             let event = ClaimEvent {
                 what: LockEventKind::Written,
@@ -451,19 +455,19 @@ impl Machine {
     }
 
     /// Records an event for all locks of a waiting claim.
-    pub(in crate::machine) fn note_ticket(&mut self, at: Ref<Ticket>, what: LockEventKind) {
-        self.note_entries(at, what, |_| true);
+    pub(in crate::machine) fn record_ticket_event(&mut self, at: Ref<Ticket>, what: LockEventKind) {
+        self.record_ticket_event_for(at, what, |_| true);
     }
 
     /// Records an event for some locks of a waiting claim.
-    pub(in crate::machine) fn note_entries(
+    pub(in crate::machine) fn record_ticket_event_for(
         &mut self,
         at: Ref<Ticket>,
         what: LockEventKind,
         which: impl Fn(Ref<Lock>) -> bool,
     ) {
         let zone = self.tickets.at(at).zone;
-        self.note(zone, |machine, history| {
+        self.record_in_history(zone, |machine, history| {
             let ticket = machine.tickets.at(at);
             let event = ClaimEvent {
                 what,
@@ -472,13 +476,16 @@ impl Machine {
                 holder: machine.waiter_name(ticket),
                 cause: None,
             };
-            if let Some(asked) = ticket.asked().filter(|asked| asked.indirect().is_some()) {
+            if let Some(asked) = ticket
+                .requested_locks()
+                .filter(|asked| asked.indirect().is_some())
+            {
                 for part in asked.iter() {
                     history.push(&event, part.key.as_bytes(), part.mode, machine);
                 }
                 return;
             }
-            let wanted = machine.wanted_by(ticket);
+            let wanted = machine.wanted_locks(ticket);
             for wanted in wanted.filter(|wanted| which(wanted.lock)) {
                 let lock = machine.locks.at(wanted.lock);
                 let mode = machine.locks.mode_of(lock, wanted.packed_mode);
@@ -487,7 +494,7 @@ impl Machine {
         });
     }
 
-    fn note(&mut self, zone: ZoneId, tell: impl FnOnce(&Self, &mut ZoneHistory)) {
+    fn record_in_history(&mut self, zone: ZoneId, tell: impl FnOnce(&Self, &mut ZoneHistory)) {
         let mut histories = core::mem::take(&mut self.histories);
         let (forgotten, zones) = (histories.since, histories.of.len());
         // This is the final size, plus one claim. Growing in the middle of an entry would take
@@ -514,7 +521,7 @@ impl Machine {
     }
 
     /// How many events of locks were recorded since this server began to apply the log.
-    pub const fn noted(&self) -> u64 {
+    pub const fn recorded_event_count(&self) -> u64 {
         self.histories.noted
     }
 

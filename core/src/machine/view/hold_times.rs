@@ -20,8 +20,7 @@ pub struct EndedGrant {
 }
 
 impl LockEventKind {
-    /// Whether this event ends a grant.
-    const fn is_end(self) -> bool {
+    const fn is_grant_end(self) -> bool {
         match self {
             Self::Released | Self::Replaced | Self::Expired | Self::Forced | Self::Killed => true,
             Self::Waits
@@ -37,8 +36,8 @@ impl LockEventKind {
 
 impl Machine {
     /// Records an event of a grant, if it ends the grant.
-    pub(in crate::machine) fn note_end(&mut self, at: Ref<Grant>, what: LockEventKind) {
-        if what.is_end() {
+    pub(in crate::machine) fn record_hold_time(&mut self, at: Ref<Grant>, what: LockEventKind) {
+        if what.is_grant_end() {
             let grant = self.grants.at(at);
             let (zone, held) = (grant.zone, self.stamp.since(grant.since));
             self.ended.push(EndedGrant { zone, what, held });
@@ -46,7 +45,7 @@ impl Machine {
     }
 
     /// The grants that the last entry ended.
-    pub(crate) fn ended(&self) -> &[EndedGrant] {
+    pub(crate) fn ended_grants(&self) -> &[EndedGrant] {
         &self.ended
     }
 }

@@ -23,8 +23,8 @@ struct HolderSearch {
 }
 
 impl Machine {
-    fn still_holds(&self, grant: &Grant) -> bool {
-        self.is_alive(grant) && !grant.is_lost()
+    fn is_live_holder(&self, grant: &Grant) -> bool {
+        self.is_grant_alive(grant) && !grant.is_lost()
     }
 
     /// Passes the expired holders that the view of a lock would have to skip.
@@ -34,12 +34,12 @@ impl Machine {
         searches: &mut HolderSearches,
         budget: &mut ReadBudget,
     ) -> Poll<()> {
-        let Some(at) = self.locks.named(zone, key) else {
+        let Some(at) = self.locks.find(zone, key) else {
             return Poll::Ready(());
         };
         // If the last holder was removed, the search begins anew.
         let search = searches.0.remove(key);
-        let search = search.filter(|it| self.grants.named(zone, &it.last).is_some());
+        let search = search.filter(|it| self.grants.find(zone, &it.last).is_some());
         let mut has_skipped = search.is_some();
         let (mut search, mut result) = (search.unwrap_or_default(), Poll::Ready(()));
         let lock = (at, self.locks.at(at));
@@ -48,10 +48,10 @@ impl Machine {
                 break;
             }
             search.last = grant.fence;
-            if self.still_holds(grant) {
+            if self.is_live_holder(grant) {
                 search.live.push(grant.fence);
             } else {
-                budget.count_record();
+                budget.charge_record();
                 (has_skipped, result) = (true, budget.poll());
             }
         }
@@ -77,6 +77,6 @@ impl Machine {
         });
         let later = self.grants.holders_after((at, lock), last);
         let all = known.chain(later.filter(move |(grant, _)| grant.fence > last));
-        all.filter(|(grant, _)| self.still_holds(grant))
+        all.filter(|(grant, _)| self.is_live_holder(grant))
     }
 }

@@ -28,14 +28,17 @@ impl OldTokenCount {
     pub fn resume(&mut self, machine: &Machine) -> Option<usize> {
         let ((slot, stamp), slots) = (self.than, self.next..self.next + SLICE_SLOTS);
         self.next = slots.end;
-        let first_newer = machine.session_id(LogPosition::after(slot));
+        let first_newer = machine.session_id(LogPosition::first_after(slot));
         let sessions = machine.sessions.iter_in(slots.clone());
         let sessions =
             sessions.filter(|(at, it)| it.id < first_newer && machine.is_session_alive(*at));
         let grants = machine.grants.iter_in(slots);
-        let grants = grants.filter(|(_, it)| it.since <= stamp && machine.is_alive(it));
+        let grants = grants.filter(|(_, it)| it.since <= stamp && machine.is_grant_alive(it));
         self.count += sessions.count() + grants.count();
-        let end = machine.sessions.slots().max(machine.grants.slots());
+        let end = machine
+            .sessions
+            .slot_count()
+            .max(machine.grants.slot_count());
         (self.next >= end).then_some(self.count)
     }
 }

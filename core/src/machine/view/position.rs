@@ -2,7 +2,7 @@
 
 use super::WaiterView;
 use crate::base::ids::{TicketId, ZoneId};
-use crate::base::limits::{AHEAD_SHOWN_MAX, PACE_LOOKS_MAX};
+use crate::base::limits::{AHEAD_SHOWN_MAX, PACE_EVENTS_MAX};
 use crate::base::time::ClusterTime;
 use crate::collections::table::Ref;
 use crate::machine::store::records::{QueueEntry, Ticket};
@@ -37,15 +37,15 @@ impl Machine {
     ) -> Option<PositionView> {
         let ticket = self.tickets.get(zone, &id)?;
         let eta_ms = self
-            .eta(ticket, now)
-            .map(crate::machine::lock::grant::millis);
-        let place = self.position_moved(zone, id, now)?;
+            .estimate_wait(ticket, now)
+            .map(crate::machine::lock::grant::millis_rounded_down);
+        let place = self.position_view_without_eta(zone, id, now)?;
         Some(PositionView { eta_ms, ..place })
     }
 
     /// Like [`Self::position_view`], without the estimate. That is expensive, and this function is for
     /// messages to many clients at once.
-    pub(crate) fn position_moved(
+    pub(crate) fn position_view_without_eta(
         &self,
         zone: ZoneId,
         id: TicketId,
@@ -54,38 +54,39 @@ impl Machine {
         let ticket = self.tickets.get(zone, &id)?;
         self.is_ticket_alive(ticket).then(|| PositionView {
             ticket: id,
-            position: self.stands(ticket),
+            position: self.reported_position(ticket),
             ahead: if ticket.offered {
                 Vec::new()
             } else {
-                self.ahead_of(ticket, now)
+                self.waiters_ahead_of(ticket, now)
             },
             eta_ms: None,
         })
     }
 
     /// Returns only the position.
-    pub(crate) fn stands_at(&self, zone: ZoneId, id: TicketId) -> Option<u64> {
+    pub(crate) fn position_by_id(&self, zone: ZoneId, id: TicketId) -> Option<u64> {
         let ticket = self.tickets.get(zone, &id)?;
-        self.is_ticket_alive(ticket).then(|| self.stands(ticket))
+        self.is_ticket_alive(ticket)
+            .then(|| self.reported_position(ticket))
     }
 
     /// The position of a waiting claim: 0 while the lock is being offered to it.
-    pub(in crate::machine) fn stands(&self, ticket: &Ticket) -> u64 {
+    pub(in crate::machine) fn reported_position(&self, ticket: &Ticket) -> u64 {
         if ticket.offered {
             0
         } else {
-            self.position(ticket)
+            self.ticket_position(ticket)
         }
     }
 
     /// Whether a claim with this id must have been applied already, if it exists.
-    pub(crate) fn is_past(&self, id: TicketId) -> bool {
-        id < LogPosition::after(self.applied).ticket()
+    pub(crate) fn is_ticket_id_applied(&self, id: TicketId) -> bool {
+        id < LogPosition::first_after(self.applied).ticket_id()
     }
 
     /// The nearest claims before this one, in all of its queues.
-    fn ahead_of(&self, ticket: &Ticket, now: ClusterTime) -> Vec<WaiterView> {
+    fn waiters_ahead_of(&self, ticket: &Ticket, now: ClusterTime) -> Vec<WaiterView> {
         let mut ahead = BTreeMap::new();
         let mut entries: Vec<(Ref<QueueEntry>, &QueueEntry)> =
             self.queues.entries_of(ticket).collect();
@@ -96,7 +97,7 @@ impl Machine {
         }
         for (at, place) in entries {
             let lock = self.locks.at(self.queues.at(place.queue).lock);
-            let before = |at| self.queues.before(at);
+            let before = |at| self.queues.previous_entry(at);
             let nearest = successors(before(at), |at| before(*at)).take(AHEAD_SHOWN_MAX);
             for place in nearest.map(|at| self.queues.entry(at)) {
                 let other = self.tickets.at(place.ticket);
@@ -112,12 +113,12 @@ impl Machine {
 
     /// Estimates the remaining waiting time: that of the slowest queue, or of the fastest if any
     /// one of the locks is enough.
-    fn eta(&self, ticket: &Ticket, now: ClusterTime) -> Option<Duration> {
+    fn estimate_wait(&self, ticket: &Ticket, now: ClusterTime) -> Option<Duration> {
         let history = self.history(ticket.zone)?;
-        let looks = PACE_LOOKS_MAX / self.queues.entries_of(ticket).count().max(1);
+        let looks = PACE_EVENTS_MAX / self.queues.entries_of(ticket).count().max(1);
         let entries = self.queues.entries_of(ticket).map(|(at, place)| {
             let lock = self.locks.at(self.queues.at(place.queue).lock);
-            let (pace, newest) = history.pace(&lock.key, looks)?;
+            let (pace, newest) = history.grant_interval(&lock.key, looks)?;
             // The present holder may keep the lock longer than usual. The claims in between still
             // need their full time.
             let present = pace.saturating_sub(now.since(newest));

@@ -24,7 +24,7 @@ impl ReadBudget {
     }
 
     /// Repeats a search without a limit until it has its result.
-    pub(crate) fn unlimited<T>(mut search: impl FnMut(&mut Self) -> Poll<T>) -> T {
+    pub(crate) fn run_to_completion<T>(mut search: impl FnMut(&mut Self) -> Poll<T>) -> T {
         loop {
             if let Poll::Ready(result) = search(&mut Self::new(usize::MAX)) {
                 return result;
@@ -45,28 +45,28 @@ impl ReadBudget {
         }
     }
 
-    pub(crate) const fn count(&mut self, work: usize) {
+    pub(crate) const fn charge(&mut self, work: usize) {
         self.spent = self.spent.saturating_add(work);
     }
 
     /// Counts a step to a record.
-    pub(crate) const fn count_record(&mut self) {
-        self.count(RECORD_WORK);
+    pub(crate) const fn charge_record(&mut self) {
+        self.charge(RECORD_WORK);
     }
 
     /// Counts a record that does not go straight to the page. Rows of the page are charged when it is
     /// built, so that a full page of an index needs only one slice.
-    pub(crate) const fn count_passed(&mut self) {
-        self.count(PASSED_WORK);
+    pub(crate) const fn charge_skipped_record(&mut self) {
+        self.charge(PASSED_WORK);
     }
 
     /// Counts that these bytes are read several times, such as once for each term of a selector.
-    pub(crate) const fn count_passes(&mut self, bytes: &[u8], passes: usize) {
-        self.count((1 + bytes.len() / 32) * passes);
+    pub(crate) const fn charge_passes(&mut self, bytes: &[u8], passes: usize) {
+        self.charge((1 + bytes.len() / 32) * passes);
     }
 
     /// Counts a row of an answer with texts of this length.
-    pub(crate) const fn count_row(&mut self, len: usize) {
-        self.count(ROW_WORK + len / 16);
+    pub(crate) const fn charge_row(&mut self, len: usize) {
+        self.charge(ROW_WORK + len / 16);
     }
 }

@@ -6,7 +6,7 @@ use crate::base::limits::SESSION_SHOWN_MAX;
 use crate::base::time::ClusterTime;
 use crate::collections::table::Ref;
 use crate::machine::Machine;
-use crate::machine::lock::grant::millis;
+use crate::machine::lock::grant::millis_rounded_down;
 use crate::machine::store::records::{Grant, Session};
 use crate::protocol::answer::{self, Refusal};
 use crate::protocol::key::Key;
@@ -53,7 +53,7 @@ impl Machine {
         zone: ZoneId,
         after: TicketId,
     ) -> impl Iterator<Item = TicketId> {
-        let all = self.tickets.listed(zone, Excluded(&after));
+        let all = self.tickets.iter_from(zone, Excluded(&after));
         all.map(|(_, ticket)| ticket.id)
     }
 
@@ -65,7 +65,7 @@ impl Machine {
     ) -> Option<impl Iterator<Item = &[u8]>> {
         let ticket = self.tickets.get(zone, &id)?;
         self.is_ticket_alive(ticket)
-            .then(|| self.locks_wanted(ticket))
+            .then(|| self.keys_requested(ticket))
     }
 
     /// Returns one waiting claim, with times counted from `now`.
@@ -80,8 +80,8 @@ impl Machine {
         let first = self.locks.at(self.queues.at(entry.queue).lock);
         Some(WaitingView {
             waiter: self.waiter_view(first, ticket, entry, now),
-            parts: self.parts_wanted(ticket),
-            position: self.stands(ticket),
+            parts: self.requested_lock_set(ticket),
+            position: self.reported_position(ticket),
         })
     }
 
@@ -91,68 +91,80 @@ impl Machine {
         zone: ZoneId,
         after: SessionId,
     ) -> impl Iterator<Item = SessionId> {
-        let all = self.sessions.listed(zone, Excluded(&after));
+        let all = self.sessions.iter_from(zone, Excluded(&after));
         all.map(|(_, session)| session.id)
     }
 
     /// The name of the client of a live session.
-    pub(crate) fn identifier_of(&self, zone: ZoneId, id: SessionId) -> Option<&[u8]> {
-        Some(&self.sessions.at(self.session_of(zone, id)?).identifier)
+    pub(crate) fn session_identifier(&self, zone: ZoneId, id: SessionId) -> Option<&[u8]> {
+        Some(
+            &self
+                .sessions
+                .at(self.find_live_session(zone, id)?)
+                .identifier,
+        )
     }
 
     /// The grants of a session after the one with the fence `last`. If it has no such grant, all.
-    fn grants_after(
+    fn session_grants_after(
         &self,
         (zone, id): (ZoneId, SessionId),
         last: Fence,
     ) -> impl Iterator<Item = Ref<Grant>> {
-        let (session, last) = (self.session_of(zone, id), self.grants.named(zone, &last));
+        let (session, last) = (
+            self.find_live_session(zone, id),
+            self.grants.find(zone, &last),
+        );
         let last = last.filter(|at| self.grants.at(*at).session() == session);
         let session = session.map(|at| self.sessions.at(at)).into_iter();
-        session.flat_map(move |of| self.grants.of_after(of, last))
+        session.flat_map(move |of| self.grants.in_session_after(of, last))
     }
 
     /// The fences and keys of those grants.
-    pub(crate) fn keys_held_in(
+    pub(crate) fn session_keys_after(
         &self,
         session: (ZoneId, SessionId),
         last: Fence,
     ) -> impl Iterator<Item = (Fence, impl Iterator<Item = &[u8]>)> {
-        let grants = self.grants_after(session, last);
+        let grants = self.session_grants_after(session, last);
         let grants = grants.map(|at| self.grants.at(at));
-        grants.map(|grant| (grant.fence, self.locks_held(grant)))
+        grants.map(|grant| (grant.fence, self.visible_keys_held(grant)))
     }
 
     /// The fences and keys of the grants of a session, from the one with the fence `first` down to the
     /// oldest. If it has no such grant, from the newest.
-    pub(crate) fn keys_held_down_from(
+    pub(crate) fn session_keys_descending(
         &self,
         (zone, id): (ZoneId, SessionId),
         first: Option<Fence>,
     ) -> impl Iterator<Item = (Fence, impl Iterator<Item = &[u8]>)> {
-        let session = self.session_of(zone, id);
-        let first = first.and_then(|fence| self.grants.named(zone, &fence));
+        let session = self.find_live_session(zone, id);
+        let first = first.and_then(|fence| self.grants.find(zone, &fence));
         let first = first.filter(|at| self.grants.at(*at).session() == session);
         let session = session.map(|at| self.sessions.at(at)).into_iter();
-        let grants = session.flat_map(move |of| self.grants.down_from(of, first));
-        grants.map(|grant| (grant.fence, self.locks_held(grant)))
+        let grants = session.flat_map(move |of| self.grants.in_session_descending(of, first));
+        grants.map(|grant| (grant.fence, self.visible_keys_held(grant)))
     }
 
     /// A number that changes when a session gets a grant that may be older than its others. A restored
     /// machine counts anew.
-    pub(crate) fn late_joins(&self, (zone, id): (ZoneId, SessionId)) -> u64 {
+    pub(crate) fn late_join_count(&self, (zone, id): (ZoneId, SessionId)) -> u64 {
         let session = self.sessions.get(zone, &id);
         session.map_or(0, |session| session.late_joins)
     }
 
     /// The keys that the waiting claims of a session named.
-    pub(crate) fn keys_wanted_in(
+    pub(crate) fn session_keys_requested(
         &self,
         (zone, id): (ZoneId, SessionId),
     ) -> impl Iterator<Item = &[u8]> {
-        let session = self.session_of(zone, id).map(|at| self.sessions.at(at));
-        let tickets = session.into_iter().flat_map(|of| self.tickets.of(of));
-        tickets.flat_map(|ticket| self.locks_wanted(ticket))
+        let session = self
+            .find_live_session(zone, id)
+            .map(|at| self.sessions.at(at));
+        let tickets = session
+            .into_iter()
+            .flat_map(|of| self.tickets.in_session(of));
+        tickets.flat_map(|ticket| self.keys_requested(ticket))
     }
 
     /// Returns one session, with its remaining time counted from `now`.
@@ -162,16 +174,20 @@ impl Machine {
         id: SessionId,
         now: ClusterTime,
     ) -> Option<SessionView> {
-        let session = self.sessions.at(self.session_of(zone, id)?);
-        let named = |grant| self.locks_held(grant).next().map(Key::copied);
-        let grants = self.grants_of(session).take(SESSION_SHOWN_MAX);
-        let tickets = self.tickets.of(session).take(SESSION_SHOWN_MAX);
+        let session = self.sessions.at(self.find_live_session(zone, id)?);
+        let named = |grant| self.visible_keys_held(grant).next().map(Key::copied);
+        let grants = self.session_grants(session).take(SESSION_SHOWN_MAX);
+        let tickets = self.tickets.in_session(session).take(SESSION_SHOWN_MAX);
         Some(SessionView {
             session: id,
             identifier: Bytes::copy_from_slice(&session.identifier),
             ttl_ms: session.ttl_ms.into(),
-            remaining_ms: millis(self.grace.effective(session.deadline).since(now)),
-            last_heard_ms: session.kept_alive.map(|at| millis(now.since(at))),
+            remaining_ms: millis_rounded_down(
+                self.grace.effective_deadline(session.deadline).since(now),
+            ),
+            last_heard_ms: session
+                .kept_alive
+                .map(|at| millis_rounded_down(now.since(at))),
             locks: grants.filter_map(named).collect(),
             tickets: tickets.map(|ticket| ticket.id).collect(),
         })
@@ -179,48 +195,61 @@ impl Machine {
 
     /// Returns the number after the highest one that the session is known to have used, or the
     /// reason why there is no such session.
-    pub(crate) fn next_seq(&self, zone: ZoneId, id: SessionId) -> Result<RequestSeq, Refusal> {
-        let session = self.sessions.at(self.living_session(zone, id)?);
+    pub(crate) fn next_request_seq(
+        &self,
+        zone: ZoneId,
+        id: SessionId,
+    ) -> Result<RequestSeq, Refusal> {
+        let session = self.sessions.at(self.require_live_session(zone, id)?);
         let last = session.answers.last().map(|answer| answer.seq);
         Ok(last.unwrap_or_default().max(session.done_through).next())
     }
 
     /// The grants of a session after the fence `after`, oldest first, as its client was told of
     /// them. The remaining time is counted from `now`.
-    pub(crate) fn grants_in(
+    pub(crate) fn session_grant_views(
         &self,
         (zone, id): (ZoneId, SessionId),
         after: Fence,
         now: ClusterTime,
     ) -> impl Iterator<Item = answer::Grant> {
-        let alive = self.grants_after((zone, id), after).filter(move |at| {
-            let grant = self.grants.at(*at);
-            grant.fence > after && self.is_alive(grant)
-        });
+        let alive = self
+            .session_grants_after((zone, id), after)
+            .filter(move |at| {
+                let grant = self.grants.at(*at);
+                grant.fence > after && self.is_grant_alive(grant)
+            });
         alive.map(move |at| {
-            let end = self.end_of(self.grants.at(at));
+            let end = self.grant_end_time(self.grants.at(at));
             answer::Grant {
-                remaining_ms: end.map(|end| millis(end.since(now))),
-                ..self.describe(at, self.parts_held(at), false)
+                remaining_ms: end.map(|end| millis_rounded_down(end.since(now))),
+                ..self.describe_grant(at, self.held_lock_set(at), false)
             }
         })
     }
 
     /// The waiting claims of a session.
-    pub(crate) fn waiting_in(
+    pub(crate) fn session_waiting_views(
         &self,
         zone: ZoneId,
         id: SessionId,
         now: ClusterTime,
     ) -> impl Iterator<Item = WaitingView> {
-        let session = self.session_of(zone, id).map(|at| self.sessions.at(at));
-        let tickets = session.into_iter().flat_map(|of| self.tickets.of(of));
+        let session = self
+            .find_live_session(zone, id)
+            .map(|at| self.sessions.at(at));
+        let tickets = session
+            .into_iter()
+            .flat_map(|of| self.tickets.in_session(of));
         let alive = tickets.filter(|ticket| self.is_ticket_alive(ticket));
         alive.filter_map(move |ticket| self.waiting_view(zone, ticket.id, now))
     }
 
     /// The grants of a session.
-    pub(in crate::machine) fn grants_of(&self, session: &Session) -> impl Iterator<Item = &Grant> {
-        self.grants.of(session).map(|at| self.grants.at(at))
+    pub(in crate::machine) fn session_grants(
+        &self,
+        session: &Session,
+    ) -> impl Iterator<Item = &Grant> {
+        self.grants.in_session(session).map(|at| self.grants.at(at))
     }
 }

@@ -29,7 +29,7 @@ impl Machine {
     /// Checks whether the grant with this fence holds the lock, with times counted from `now`. A
     /// grant that has expired by then does not hold it, even if a renewal is on its way. It is
     /// safer if a store refuses a write too many.
-    pub(crate) fn verdict(
+    pub(crate) fn verify_grant(
         &self,
         zone: ZoneId,
         key: &Key,
@@ -37,7 +37,7 @@ impl Machine {
         now: ClusterTime,
     ) -> Verdict {
         let lock = self.locks.get(zone, key.as_bytes());
-        let grant = self.grant_of(zone, key.as_bytes(), fence);
+        let grant = self.find_grant(zone, key.as_bytes(), fence);
         let grant = grant.map(|at| self.grants.at(at));
         let held = lock.zip(grant.filter(|grant| self.is_held(grant, now)));
         let view = held.and_then(|(lock, grant)| {
@@ -55,21 +55,23 @@ impl Machine {
 
     /// What the token of a valid grant is bound to besides its fence: the first key and the
     /// session.
-    pub(crate) fn bound_to(
+    pub(crate) fn token_binding(
         &self,
         zone: ZoneId,
         key: &Key,
         fence: Fence,
     ) -> Option<(Key, Option<SessionId>)> {
-        let at = self.grant_of(zone, key.as_bytes(), fence)?;
+        let at = self.find_grant(zone, key.as_bytes(), fence)?;
         let grant = self.grants.at(at);
         let session = grant.session().map(|at| self.sessions.at(at).id);
-        self.is_alive(grant)
-            .then(|| (self.parts_held(at).first().key.clone(), session))
+        self.is_grant_alive(grant)
+            .then(|| (self.held_lock_set(at).first().key.clone(), session))
     }
 
     fn is_held(&self, grant: &Grant, now: ClusterTime) -> bool {
-        !grant.is_lost() && self.is_alive(grant) && self.end_of(grant).is_none_or(|end| end > now)
+        !grant.is_lost()
+            && self.is_grant_alive(grant)
+            && self.grant_end_time(grant).is_none_or(|end| end > now)
     }
 
     /// Holders are ordered by fence, so the search starts at the newest. Those that it skips have

@@ -13,7 +13,7 @@ use crate::machine::Machine;
 use crate::machine::lock::grant::WantedLock;
 use crate::machine::store::records::{QueueEntry, Ticket};
 use crate::protocol::answer::LimitFull;
-use crate::protocol::key::{Key, LIMIT_NAME, is_counter, text_in};
+use crate::protocol::key::{Key, LIMIT_NAME, is_counter, reserved_text};
 use alloc::vec::Vec;
 use bytes::Bytes;
 
@@ -55,16 +55,16 @@ impl Machine {
         let ticket = self.tickets.get(zone, &id)?;
         Some(BlockedView {
             claim: self.waiting_view(zone, id, now)?,
-            session: self.session_waiting(ticket),
-            by: self.in_the_way_of(ticket),
-            limit: self.limit_awaited(ticket),
+            session: self.ticket_session_id(ticket),
+            by: self.ticket_blockers(ticket),
+            limit: self.blocking_limit(ticket),
         })
     }
 
-    fn limit_awaited(&self, ticket: &Ticket) -> Option<LimitFull> {
-        let at = self.wanted_by(ticket).next()?.lock;
+    fn blocking_limit(&self, ticket: &Ticket) -> Option<LimitFull> {
+        let at = self.wanted_locks(ticket).next()?.lock;
         let key = Some(&self.locks.at(at).key).filter(|key| is_counter(key) && !ticket.offered)?;
-        let limit = self.find_limit(ticket.zone, text_in(key, LIMIT_NAME))?;
+        let limit = self.find_limit(ticket.zone, reserved_text(key, LIMIT_NAME))?;
         Some(LimitFull {
             counter: Key::copied(key),
             max: limit.capacity(),
@@ -72,17 +72,17 @@ impl Machine {
         })
     }
 
-    fn in_the_way_of(&self, ticket: &Ticket) -> Vec<BlockerView> {
+    fn ticket_blockers(&self, ticket: &Ticket) -> Vec<BlockerView> {
         if ticket.offered {
             return Vec::new();
         }
         let entries = self.queues.entries_of(ticket);
-        let by = entries.flat_map(|(at, entry)| self.before_entry(ticket, at, entry));
+        let by = entries.flat_map(|(at, entry)| self.entry_blockers(ticket, at, entry));
         by.take(BLOCKERS_SHOWN_MAX).collect()
     }
 
     /// The claims that keep this one from one of its locks.
-    fn before_entry(
+    fn entry_blockers(
         &self,
         ticket: &Ticket,
         at: Ref<QueueEntry>,
@@ -93,13 +93,14 @@ impl Machine {
             packed_mode: entry.packed_mode,
             old: entry.old,
         };
-        if self.is_first(ticket.queue_key(), wanted) {
+        if self.can_take_now(ticket.queue_key(), wanted) {
             return Vec::new();
         }
         let lock = self.locks.at(wanted.lock);
         let holders = self.grants.holders(lock).take(BLOCKERS_SOUGHT_MAX);
-        let others = holders
-            .filter(|(grant, hold)| Some(hold.grant) != ticket.converts() && self.is_alive(grant));
+        let others = holders.filter(|(grant, hold)| {
+            Some(hold.grant) != ticket.converted_grant() && self.is_grant_alive(grant)
+        });
         let others = others.map(|(grant, _)| BlockerView {
             key: Key::copied(&lock.key),
             holder: Bytes::copy_from_slice(self.holder_name(grant)),
@@ -109,13 +110,13 @@ impl Machine {
         let mut by: Vec<_> = others.take(BLOCKERS_SHOWN_MAX).collect();
         if by.is_empty() {
             // The lock is free, but the claim before this one also waits for other locks.
-            let next = self.queues.before(at);
+            let next = self.queues.previous_entry(at);
             by.extend(next.map(|next| {
                 let next = self.ticket_at(next);
                 BlockerView {
                     key: Key::copied(&lock.key),
                     holder: Bytes::copy_from_slice(self.waiter_name(next)),
-                    session: self.session_waiting(next),
+                    session: self.ticket_session_id(next),
                     claim: Claim::Ticket(next.id),
                 }
             }));
@@ -123,7 +124,7 @@ impl Machine {
         by
     }
 
-    fn session_waiting(&self, ticket: &Ticket) -> Option<SessionId> {
+    fn ticket_session_id(&self, ticket: &Ticket) -> Option<SessionId> {
         ticket.session().map(|at| self.sessions.at(at).id)
     }
 }

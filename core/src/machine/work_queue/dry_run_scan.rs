@@ -38,8 +38,8 @@ pub(crate) struct ChannelScan {
 impl ChannelScan {
     /// `None` if workers cannot have this key.
     fn new(machine: &Machine, (zone, workers): (ZoneId, &Key)) -> Option<Self> {
-        let take = WorkerRequest::of(workers)?;
-        let (walk, choices) = machine.walk_of((zone, workers), take.order);
+        let take = WorkerRequest::from_key(workers)?;
+        let (walk, choices) = machine.plan_channel_walk((zone, workers), take.order);
         Some(Self {
             take,
             walk,
@@ -57,16 +57,16 @@ impl ChannelScan {
         queue_key: QueueKey,
         budget: &mut ReadBudget,
     ) -> Poll<Vec<FreeChannel>> {
-        let passes = CHANNEL_PASSES + self.take.selector.as_ref().map_or(0, Selector::terms);
+        let passes = CHANNEL_PASSES + self.take.selector.as_ref().map_or(0, Selector::term_count);
         for item in machine.items_from((zone, workers.queue()), self.from) {
             let channel = &item.channel;
-            budget.count_passes(channel.as_bytes(), passes);
+            budget.charge_passes(channel.as_bytes(), passes);
             if let Some(position) = machine.items.position_in(self.walk, item)
                 && self.would_keep(position)
-                && machine.accepts(zone, &self.take, channel.as_bytes())
+                && machine.worker_accepts_channel(zone, &self.take, channel.as_bytes())
                 && let Ok(parts) = machine.locks_of_channel((zone, channel), queue_key)
             {
-                budget.count_passes(channel.as_bytes(), CHANNEL_PASSES * parts.len());
+                budget.charge_passes(channel.as_bytes(), CHANNEL_PASSES * parts.len());
                 self.free.insert(position, (channel.clone(), parts));
                 if self.free.len() > self.choices {
                     self.free.pop_last();
@@ -94,12 +94,12 @@ impl Machine {
         let Operation::Acquire(acquire) = &command.operation else {
             return Poll::Ready(self.dry_run(command));
         };
-        let asked = acquire.asked();
+        let asked = acquire.requested_locks();
         let workers = (command.zone, &asked.last().key);
         let Some(begun) = scan else {
             let outcome = self.dry_run(command);
             if outcome == DryRun::Fail(Refusal::Outdated) {
-                budget.count(SEARCH_STEPS_MAX * CHANNEL_PASSES);
+                budget.charge(SEARCH_STEPS_MAX * CHANNEL_PASSES);
                 *scan = ChannelScan::new(self, workers);
             }
             return if scan.is_some() {
@@ -108,11 +108,11 @@ impl Machine {
                 Poll::Ready(outcome)
             };
         };
-        let ticket = LogPosition::after(self.applied).ticket();
-        let queue_key = QueueKey::of_claim(self.stamp, acquire.priority, ticket);
+        let ticket = LogPosition::first_after(self.applied).ticket_id();
+        let queue_key = QueueKey::for_claim(self.stamp, acquire.priority, ticket);
         let search =
             ChannelSearch::after_scan(ready!(begun.resume(self, workers, queue_key, budget)));
-        let outcome = self.foresee_indirect((command, acquire), queue_key, search);
+        let outcome = self.dry_run_indirect((command, acquire), queue_key, search);
         Poll::Ready(outcome.unwrap_or_else(DryRun::Fail))
     }
 }

@@ -39,7 +39,7 @@ pub(in crate::machine) struct FailureReport<'a> {
 
 impl<'a> FailureReport<'a> {
     /// What a worker's command says about its failure.
-    pub(in crate::machine) fn of(report: &'a Operation) -> Self {
+    pub(in crate::machine) fn from_operation(report: &'a Operation) -> Self {
         let &Operation::ReportFailure {
             exit_status,
             ref reason,
@@ -69,7 +69,7 @@ impl<'a> FailureReport<'a> {
     }
 
     /// The report for a worker that lost its item. Snapshots contain these texts.
-    pub(in crate::machine) const fn of_loss(loss: &Loss) -> Self {
+    pub(in crate::machine) const fn from_loss(loss: &Loss) -> Self {
         let reason = match loss {
             Loss::Expired => "the worker's lease expired",
             Loss::Forced(_) => "an operator force-unlocked the channel",

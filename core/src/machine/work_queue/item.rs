@@ -10,7 +10,7 @@
 use super::ItemFailure;
 use crate::base::ids::{ItemId, ZoneId};
 use crate::base::level::Level;
-use crate::base::limits::{FAILED_KEPT, RETRY_FIRST, RETRY_MAX};
+use crate::base::limits::{FAILED_ITEM_RETENTION, RETRY_FIRST, RETRY_MAX};
 use crate::base::time::ClusterTime;
 use crate::machine::store::SearchMarks;
 use crate::protocol::key::Key;
@@ -111,7 +111,7 @@ impl Item {
     }
 
     /// The position in its channel. A failed item has none.
-    pub(in crate::machine) const fn place(&self) -> Option<(u64, ItemId)> {
+    pub(in crate::machine) const fn channel_position(&self) -> Option<(u64, ItemId)> {
         match self.state {
             ItemState::Taken | ItemState::Retrying => Some((0, self.id)),
             ItemState::Waiting => Some((self.turn, self.id)),
@@ -120,7 +120,7 @@ impl Item {
         }
     }
 
-    pub(super) const fn become_untimed(&mut self, state: ItemState) {
+    pub(super) const fn set_untimed_state(&mut self, state: ItemState) {
         (self.state, self.until) = (state, ClusterTime::ZERO);
     }
 
@@ -131,7 +131,7 @@ impl Item {
         } else if self.state == ItemState::Retrying && level >= Level::SENDER_TIME {
             self.resumed = turn;
         }
-        self.become_untimed(ItemState::Waiting);
+        self.set_untimed_state(ItemState::Waiting);
     }
 
     /// Ends a failed attempt.
@@ -139,7 +139,7 @@ impl Item {
         let factor = 2_u32.saturating_pow(self.attempts.saturating_sub(1));
         let pause = RETRY_FIRST.saturating_mul(factor).min(RETRY_MAX);
         (self.state, self.until) = if (1..=self.attempts).contains(&self.attempts_max) {
-            (ItemState::Failed, now.plus(FAILED_KEPT))
+            (ItemState::Failed, now.plus(FAILED_ITEM_RETENTION))
         } else if self.retries_last {
             (ItemState::Delayed, now.plus(pause))
         } else {

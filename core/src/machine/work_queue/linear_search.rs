@@ -1,7 +1,7 @@
 //! The search for a channel by the rules of the second level. It passes all ready channels that the worker
 //! does not accept or that a limit stops, and is counted when it is over.
 
-use crate::base::hash::hash64_after;
+use crate::base::hash::hash64_seeded;
 use crate::base::ids::ZoneId;
 use crate::collections::table::Ref;
 use crate::machine::Machine;
@@ -27,24 +27,25 @@ impl Machine {
     ) -> Option<ResolvedLocks> {
         let queue = self.items.queue(zone, workers.queue());
         let (queue, take) = (
-            queue.filter(|it| it.ready() > 0)?,
-            WorkerRequest::of(workers)?,
+            queue.filter(|it| it.ready_count() > 0)?,
+            WorkerRequest::from_key(workers)?,
         );
         let fence = self.zones.get(&zone).map_or(0, |zone| zone.fence.get());
-        let random = hash64_after(fence, &self.stamp.as_nanos().to_le_bytes());
+        let random = hash64_seeded(fence, &self.stamp.as_nanos().to_le_bytes());
         let takes_turns = take.order == ChannelOrder::RoundRobin;
-        let next = takes_turns.then(|| self.items.next_turn(zone, workers));
+        let next = takes_turns.then(|| self.items.round_robin_cursor(zone, workers));
         let (order, first, kind) = (take.order, next.unwrap_or(random), None);
         let ready = self
             .items
-            .ready(queue, &[], ChannelWalk { order, first, kind });
+            .walk_ready(queue, &[], ChannelWalk { order, first, kind });
         let ready = ready.inspect(|_| *passed += 1);
         let ready = ready.map(|at| &self.items.at(at).channel);
-        let mut ready = ready.filter(|channel| self.accepts(zone, &take, channel.as_bytes()));
+        let mut ready =
+            ready.filter(|channel| self.worker_accepts_channel(zone, &take, channel.as_bytes()));
         let mut first: Vec<&Key> = Vec::new();
         if take.order == ChannelOrder::Random {
             first.extend(ready.by_ref().take(SHUFFLED));
-            first.sort_by_cached_key(|channel| hash64_after(random, channel.as_bytes()));
+            first.sort_by_cached_key(|channel| hash64_seeded(random, channel.as_bytes()));
         }
         for channel in first.into_iter().chain(ready) {
             match self.locks_of_channel((zone, channel), queue_key) {
@@ -55,7 +56,7 @@ impl Machine {
                     });
                     return Some(ResolvedLocks::free(parts, turn));
                 }
-                Err(lock) if self.stops_whole_queue(zone, &lock) => return None,
+                Err(lock) if self.is_queue_wide_counter(zone, &lock) => return None,
                 Err(_) => {}
             }
         }
@@ -74,9 +75,9 @@ impl Machine {
         if counters.is_empty() {
             return None;
         }
-        for lock in self.workers_for(zone, &counters, None) {
-            let front = self.first_turn_at(lock).filter(|front| *front < turn);
-            let front = front.filter(|_| self.budget.may_pass_channels())?;
+        for lock in self.workers_for_counters(zone, &counters, None) {
+            let front = self.first_queue_key_at(lock).filter(|front| *front < turn);
+            let front = front.filter(|_| self.budget.can_skip_channels())?;
             let (key, mut passed) = (Key::copied(&self.locks.at(lock).key), 0);
             let channel = self.walk_channels((zone, &key), front, &mut passed);
             self.budget.spend_channels(passed);

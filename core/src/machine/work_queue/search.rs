@@ -11,10 +11,10 @@
 //! have joined that.
 
 use super::Item;
-use crate::base::hash::{hash64, hash64_after};
+use crate::base::hash::{hash64, hash64_seeded};
 use crate::base::ids::ZoneId;
 use crate::base::level::Level;
-use crate::base::limits::{SEARCH_STEPS_MAX, WORKER_KINDS_KEPT};
+use crate::base::limits::{SEARCH_STEPS_MAX, WORKER_KINDS_MAX};
 use crate::collections::table::Ref;
 use crate::machine::Machine;
 use crate::machine::execute::indirect_claims::ResolvedLocks;
@@ -24,7 +24,7 @@ use crate::machine::store::{
     ChannelGroup, ChannelWalk, LockAvailability, ReopenScope, RoundRobinTurn, WorkQueue,
 };
 use crate::protocol::command::Mode;
-use crate::protocol::key::{Key, KeyKind, LIMIT_NAME, QUEUE_NAME, is_counter, text_in};
+use crate::protocol::key::{Key, KeyKind, LIMIT_NAME, QUEUE_NAME, is_counter, reserved_text};
 use crate::protocol::lock_set::Part;
 use crate::protocol::worker_request::{ChannelOrder, WorkerRequest};
 use alloc::borrow::Cow;
@@ -95,7 +95,7 @@ impl ChannelSearch {
 
     /// A search that is short enough for one slice of a query. If it does not finish, the dry run scans
     /// the queue instead (`dry_run_scan.rs`).
-    pub(in crate::machine) fn of_dry_run() -> Self {
+    pub(in crate::machine) fn for_dry_run() -> Self {
         Self::with_steps(SEARCH_STEPS_MAX)
     }
 
@@ -111,7 +111,11 @@ impl ChannelSearch {
         self.steps < self.steps_max
     }
 
-    fn note(&mut self, finding: SearchFinding, steps: usize) -> Result<(), SearchUnfinished> {
+    fn record_finding(
+        &mut self,
+        finding: SearchFinding,
+        steps: usize,
+    ) -> Result<(), SearchUnfinished> {
         if !self.has_steps() {
             self.ends_at_rejection = matches!(finding, SearchFinding::Rejected(_));
             return Err(SearchUnfinished);
@@ -124,31 +128,34 @@ impl ChannelSearch {
 
 impl Machine {
     /// Whether searches remember what they skip. At the second level, each is a plain walk.
-    pub(in crate::machine) fn remembers_searches(&self) -> bool {
+    pub(in crate::machine) fn has_search_cache(&self) -> bool {
         self.level >= Level::SENDER_TIME
     }
 
     /// Lets `decide` search within the zone's allowance, if it is about workers, and remembers what it
     /// finds. Returns its result, and the channels that it passed by the rules of the second level.
-    pub(in crate::machine) fn searching<T>(
+    pub(in crate::machine) fn run_channel_search<T>(
         &mut self,
         (zone, own): (ZoneId, &Key),
         decide: impl FnOnce(&Self, &mut ChannelSearch) -> T,
     ) -> (T, usize) {
         let mut search = ChannelSearch::default();
-        if self.remembers_searches() && own.kind() == KeyKind::Workers {
-            search.steps_max = self.searches.steps.left(zone, self.limits.search_steps);
+        if self.has_search_cache() && own.kind() == KeyKind::Workers {
+            search.steps_max = self
+                .searches
+                .steps
+                .remaining(zone, self.limits.search_steps);
             while search.has_steps() && self.items.continue_reopening(zone) {
                 search.steps += 1;
             }
         }
         let (result, passed) = (decide(self, &mut search), search.passed);
         self.searches.steps.spend(zone, search.steps);
-        self.remember((zone, own), search);
+        self.store_findings((zone, own), search);
         (result, passed)
     }
 
-    fn remember(&mut self, (zone, workers): (ZoneId, &Key), search: ChannelSearch) {
+    fn store_findings(&mut self, (zone, workers): (ZoneId, &Key), search: ChannelSearch) {
         let findings = search.findings.iter();
         let rejections = findings.filter(|it| matches!(it, SearchFinding::Rejected(_)));
         // Without steps left, the next search must not need the same ones again.
@@ -158,42 +165,42 @@ impl Machine {
             1
         };
         // The search that has the steps then serves this kind too. It displaces none, or none might finish.
-        let joins = search.ends_at_rejection && self.items.kinds_in(zone).len() < WORKER_KINDS_KEPT;
+        let joins = search.ends_at_rejection && self.items.kinds_in(zone).len() < WORKER_KINDS_MAX;
         if joins || rejections.count() >= needed {
-            self.add_kinds(zone, workers);
+            self.add_worker_kinds(zone, workers);
         }
         let is_known = !search.findings.is_empty() && self.items.kind_of(zone, workers).is_some();
         for finding in search.findings {
             match finding {
-                SearchFinding::Closed(group, room) => self.items.set_room(group, room),
-                SearchFinding::Surplus(group) => self.shrink(group),
+                SearchFinding::Closed(group, room) => self.items.set_availability(group, room),
+                SearchFinding::Surplus(group) => self.unpark_one_channel(group),
                 SearchFinding::Rejected(item) if is_known => self.complete_verdicts(item),
                 SearchFinding::Rejected(_) => {}
-                SearchFinding::Blocked(item, lock) => self.park(item, &lock),
+                SearchFinding::Blocked(item, lock) => self.park_channel(item, &lock),
             }
         }
     }
 
     /// Takes a channel out of an open group. Its lock may then wake no worker, so those that wait for the
     /// channel search again.
-    fn shrink(&mut self, group: Ref<ChannelGroup>) {
-        let Some(item) = self.items.shrink(group).map(|at| self.items.at(at)) else {
+    fn unpark_one_channel(&mut self, group: Ref<ChannelGroup>) {
+        let Some(item) = self.items.pop_from_group(group).map(|at| self.items.at(at)) else {
             return;
         };
         let (zone, channel) = (item.zone, item.channel.clone());
         for lock in self.workers_for_channel(zone, channel.as_bytes()) {
             if let Some(queue) = self.locks.at(lock).queue {
-                self.postpone(zone, queue);
+                self.postpone_queue(zone, queue);
             }
         }
     }
 
     /// Remembers a kind of worker, and those that wait for the same queue: one visit to a channel then
     /// serves all of them.
-    fn add_kinds(&mut self, zone: ZoneId, workers: &Key) {
+    fn add_worker_kinds(&mut self, zone: ZoneId, workers: &Key) {
         if self.items.kind_of(zone, workers).is_none() {
             let waiting = self.workers.of_queue(zone, workers.queue());
-            let waits = |key: &Key| self.workers.has(zone, key);
+            let waits = |key: &Key| self.workers.contains(zone, key);
             for key in waiting.map(|(key, _)| key).chain([workers]) {
                 self.items.add_kind(zone, key, waits);
             }
@@ -203,9 +210,12 @@ impl Machine {
     /// Remembers the kinds that wait for a growing queue. Otherwise their first search would have to judge
     /// all of its channels for all of them.
     pub(super) fn add_waiting_kinds(&mut self, zone: ZoneId, queue: &str) {
-        let ready = self.items.queue(zone, queue).map_or(0, WorkQueue::ready);
+        let ready = self
+            .items
+            .queue(zone, queue)
+            .map_or(0, WorkQueue::ready_count);
         if ready.is_multiple_of(READY_REMEMBERED) {
-            let waits = |key: &Key| self.workers.has(zone, key);
+            let waits = |key: &Key| self.workers.contains(zone, key);
             for (key, _) in self.workers.of_queue(zone, queue) {
                 self.items.add_kind(zone, key, waits);
             }
@@ -216,48 +226,50 @@ impl Machine {
     pub(super) fn complete_verdicts(&mut self, at: Ref<Item>) {
         let item = self.items.at(at);
         let (zone, channel, known) = (item.zone, &item.channel, &item.marks.verdicts);
-        let accepts = |take: &WorkerRequest| self.accepts(zone, take, channel.as_bytes());
+        let accepts =
+            |take: &WorkerRequest| self.worker_accepts_channel(zone, take, channel.as_bytes());
         let verdicts = self
             .items
             .completed_verdicts((zone, channel), known, accepts);
         if verdicts != *known {
-            self.items.mark(at, |marks| marks.verdicts = verdicts);
+            self.items
+                .update_marks(at, |marks| marks.verdicts = verdicts);
         }
     }
 
     /// Lets the channel of a next item wait at a lock.
-    pub(super) fn park(&mut self, at: Ref<Item>, lock: &Key) {
-        let room = self.room_at(self.items.at(at).zone, lock);
-        self.items.park(at, lock, room);
+    pub(super) fn park_channel(&mut self, at: Ref<Item>, lock: &Key) {
+        let room = self.lock_availability(self.items.at(at).zone, lock);
+        self.items.park_channel(at, lock, room);
     }
 
     /// The channel that a worker gets, with the counters of its limits.
-    pub(in crate::machine) fn next_channel(
+    pub(in crate::machine) fn find_next_channel(
         &self,
         (zone, workers): (ZoneId, &Key),
         queue_key: QueueKey,
         search: &mut ChannelSearch,
     ) -> Result<Option<ResolvedLocks>, SearchUnfinished> {
-        if !self.remembers_searches() {
+        if !self.has_search_cache() {
             return Ok(self.walk_channels((zone, workers), queue_key, &mut search.passed));
         }
         let queue = self.items.queue(zone, workers.queue());
-        let Some(queue) = queue.filter(|it| it.ready() > 0) else {
+        let Some(queue) = queue.filter(|it| it.ready_count() > 0) else {
             return Ok(None);
         };
         let kind = self.items.kind_of(zone, workers);
         let known = kind.map(|kind| Cow::Borrowed(&kind.take));
-        let Some(take) = known.or_else(|| WorkerRequest::of(workers).map(Cow::Owned)) else {
+        let Some(take) = known.or_else(|| WorkerRequest::from_key(workers).map(Cow::Owned)) else {
             return Ok(None);
         };
         let (order, kind) = (take.order, kind.map(|kind| kind.id));
-        let (walk, choices) = self.walk_of((zone, workers), order);
+        let (walk, choices) = self.plan_channel_walk((zone, workers), order);
         let walk = ChannelWalk { kind, ..walk };
         let free = match search.scanned.take() {
             Some(free) => free,
-            None => self.free_channels((queue, &take), (walk, choices), queue_key, search)?,
+            None => self.find_free_channels((queue, &take), (walk, choices), queue_key, search)?,
         };
-        let lot = |(channel, _): &FreeChannel| hash64_after(walk.first, channel.as_bytes());
+        let lot = |(channel, _): &FreeChannel| hash64_seeded(walk.first, channel.as_bytes());
         Ok(free.into_iter().min_by_key(lot).map(|(channel, parts)| {
             let turn = (order == ChannelOrder::RoundRobin).then(|| RoundRobinTurn {
                 workers: workers.clone(),
@@ -268,7 +280,7 @@ impl Machine {
     }
 
     /// How workers go through the ready channels, and among how many free ones they choose.
-    pub(super) fn walk_of(
+    pub(super) fn plan_channel_walk(
         &self,
         (zone, workers): (ZoneId, &Key),
         order: ChannelOrder,
@@ -276,7 +288,7 @@ impl Machine {
         // It does not depend on the time, so that a search has the same result in a later entry.
         let fence = self.zones.get(&zone).map_or(0, |zone| zone.fence.get());
         let (first, choices) = match order {
-            ChannelOrder::RoundRobin => (self.items.next_turn(zone, workers), 1),
+            ChannelOrder::RoundRobin => (self.items.round_robin_cursor(zone, workers), 1),
             ChannelOrder::Random => (hash64(&fence.to_le_bytes()), RANDOM_CHOICES),
             ChannelOrder::Oldest | ChannelOrder::Priority => (0, 1),
         };
@@ -285,7 +297,7 @@ impl Machine {
     }
 
     /// The first channels of a walk that a worker could get, each with its locks.
-    fn free_channels(
+    fn find_free_channels(
         &self,
         (queue, take): (&WorkQueue, &WorkerRequest),
         (walk, most): (ChannelWalk, usize),
@@ -293,27 +305,29 @@ impl Machine {
         search: &mut ChannelSearch,
     ) -> Result<Vec<FreeChannel>, SearchUnfinished> {
         let (zone, mut free) = (queue.zone, Vec::new());
-        let groups = self.open_groups(queue, queue_key, search)?;
-        for at in self.items.ready(queue, &groups, walk) {
+        let groups = self.find_open_groups(queue, queue_key, search)?;
+        for at in self.items.walk_ready(queue, &groups, walk) {
             let Item { channel, marks, .. } = self.items.at(at);
-            if !self.accepts(zone, take, channel.as_bytes()) {
-                let known = self.items.kinds_to_ask((zone, channel), &marks.verdicts);
+            if !self.worker_accepts_channel(zone, take, channel.as_bytes()) {
+                let known = self
+                    .items
+                    .kinds_without_verdict((zone, channel), &marks.verdicts);
                 let new = walk.kind.map_or(self.workers.count_in(zone), |_| 0);
                 let steps = 1 + (known.count() + new) / VERDICTS_A_STEP;
-                search.note(SearchFinding::Rejected(at), steps)?;
+                search.record_finding(SearchFinding::Rejected(at), steps)?;
                 continue;
             }
             match self.locks_of_channel((zone, channel), queue_key) {
-                Ok(parts) if self.reviews.delay((zone, queue_key), &parts) => {
+                Ok(parts) if self.reviews.is_any_pending((zone, queue_key), &parts) => {
                     return Err(SearchUnfinished);
                 }
                 Ok(parts) => free.push((channel.clone(), parts)),
                 Err(lock) => {
-                    self.check_decided(zone, &lock)?;
-                    if self.stops_whole_queue(zone, &lock) {
+                    self.check_counter_decided(zone, &lock)?;
+                    if self.is_queue_wide_counter(zone, &lock) {
                         break;
                     }
-                    search.note(SearchFinding::Blocked(at, lock), 1)?;
+                    search.record_finding(SearchFinding::Blocked(at, lock), 1)?;
                 }
             }
             if free.len() == most {
@@ -324,7 +338,7 @@ impl Machine {
     }
 
     /// The groups of a queue in which a worker may find a channel.
-    fn open_groups(
+    fn find_open_groups(
         &self,
         queue: &WorkQueue,
         queue_key: QueueKey,
@@ -336,16 +350,16 @@ impl Machine {
             LockAvailability::Before(queue_key)
         };
         let mut open = Vec::new();
-        for at in queue.groups_with(needed) {
+        for at in queue.groups_with_availability(needed) {
             let blocker = &self.items.group(at).blocker;
-            let room = self.room_at(queue.zone, blocker);
+            let room = self.lock_availability(queue.zone, blocker);
             if room < needed {
-                self.check_decided(queue.zone, blocker)?;
-                search.note(SearchFinding::Closed(at, room), 1)?;
+                self.check_counter_decided(queue.zone, blocker)?;
+                search.record_finding(SearchFinding::Closed(at, room), 1)?;
                 continue;
             }
             if open.len() >= GROUPS_MERGED {
-                search.note(SearchFinding::Surplus(at), 1)?;
+                search.record_finding(SearchFinding::Surplus(at), 1)?;
             }
             open.push(at);
         }
@@ -376,33 +390,39 @@ impl Machine {
         zone: ZoneId,
         channel: &[u8],
     ) -> Result<Vec<Part>, Key> {
-        let counters = self.counters(zone, channel, 1);
-        counters.map_err(|_| Key::counter(TOO_MANY_LIMITS, core::iter::empty()))
+        let counters = self.applicable_counters(zone, channel, 1);
+        counters.map_err(|_| Key::for_counter(TOO_MANY_LIMITS, core::iter::empty()))
     }
 
     /// Whether all channels of a queue count in this counter.
-    pub(super) fn stops_whole_queue(&self, zone: ZoneId, counter: &Key) -> bool {
+    pub(super) fn is_queue_wide_counter(&self, zone: ZoneId, counter: &Key) -> bool {
         let limit = self
             .rules
-            .get(zone, text_in(counter.as_bytes(), LIMIT_NAME));
+            .get(zone, reserved_text(counter.as_bytes(), LIMIT_NAME));
         limit.is_some_and(|limit| {
-            let mut names = limit.group.raw().map(|pair| pair.name);
+            let mut names = limit.group.raw_pairs().map(|pair| pair.name);
             names.all(|name| name == QUEUE_NAME.as_bytes()) && !self.rules.has_overrides(limit)
         })
     }
 
     /// The workers for which [`Self::is_free_for`] holds of a counter or a channel.
-    pub(in crate::machine) fn room_at(&self, zone: ZoneId, key: &Key) -> LockAvailability {
-        let found = self.locks.named(zone, key.as_bytes());
+    pub(in crate::machine) fn lock_availability(
+        &self,
+        zone: ZoneId,
+        key: &Key,
+    ) -> LockAvailability {
+        let found = self.locks.find(zone, key.as_bytes());
         let lock = found.map(|at| self.locks.at(at));
         let has_room = if is_counter(key.as_bytes()) {
-            let limit = self.rules.get(zone, text_in(key.as_bytes(), LIMIT_NAME));
+            let limit = self
+                .rules
+                .get(zone, reserved_text(key.as_bytes(), LIMIT_NAME));
             let taken = found.map_or(0, |at| self.locks.permits_taken(at));
             limit.is_some_and(|limit| taken < limit.capacity().into())
         } else {
             !lock.is_some_and(|lock| self.queues.is_taken(lock))
         };
-        let front = lock.and_then(|lock| self.queues.front(self.queues.of(lock)?));
+        let front = lock.and_then(|lock| self.queues.next_to_serve(self.queues.for_lock(lock)?));
         let front = front.map(|at| self.ticket_at(at));
         match front.filter(|claim| !claim.is_passed_over()) {
             _ if !has_room => LockAvailability::None,

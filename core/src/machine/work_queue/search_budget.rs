@@ -26,7 +26,7 @@ pub(super) struct ZoneShares {
 
 impl ZoneShares {
     /// What a zone may still do, if an entry may do `total`.
-    pub(super) fn left(&self, zone: ZoneId, total: usize) -> usize {
+    pub(super) fn remaining(&self, zone: ZoneId, total: usize) -> usize {
         let own = self.by_zone.get(&zone).copied().unwrap_or(0);
         let share = total.saturating_sub(self.used - own) / 2;
         share.max(total / SMALLEST_SHARE).max(1).saturating_sub(own)
@@ -66,45 +66,49 @@ pub(in crate::machine) struct SearchBudget {
 
 impl SearchBudget {
     /// Whether a claim for limits that came before `turn` depends on an unfinished search.
-    pub(super) fn have_claim_before(&self, zone: ZoneId, turn: QueueKey) -> bool {
+    pub(super) fn has_postponed_claim_before(&self, zone: ZoneId, turn: QueueKey) -> bool {
         self.first_claims.get(&zone).is_some_and(|it| *it < turn)
     }
 
     /// Whether a waiting claim of the zone depends on an unfinished search.
-    pub(super) fn are_unfinished_in(&self, zone: ZoneId) -> bool {
+    pub(super) fn has_unfinished_in(&self, zone: ZoneId) -> bool {
         self.unfinished.contains(&zone)
     }
 }
 
 impl Machine {
     /// Leaves the first claim of a queue to the next entry.
-    pub(in crate::machine) fn postpone(&mut self, zone: ZoneId, queue: Ref<WaitQueue>) {
+    pub(in crate::machine) fn postpone_queue(&mut self, zone: ZoneId, queue: Ref<WaitQueue>) {
         self.searches.unfinished.insert(zone);
         let lock = self.queues.at(queue).lock;
         let is_claim = KeyKind::of(&self.locks.at(lock).key) != KeyKind::Workers;
-        if let Some(turn) = self.first_turn_at(lock).filter(|_| is_claim) {
+        if let Some(turn) = self.first_queue_key_at(lock).filter(|_| is_claim) {
             let first = self.searches.first_claims.entry(zone).or_insert(turn);
             *first = turn.min(*first);
         }
-        if !self.queues.set_in_work(queue, true) {
+        if !self.queues.set_deferred(queue, true) {
             self.searches.postponed.push(queue);
         }
     }
 
     /// Serves a queue that was left to this entry.
-    pub(in crate::machine) fn resume(&mut self, queue: Ref<WaitQueue>, events: &mut Vec<Event>) {
-        self.queues.set_in_work(queue, false);
+    pub(in crate::machine) fn resume_postponed_queue(
+        &mut self,
+        queue: Ref<WaitQueue>,
+        events: &mut Vec<Event>,
+    ) {
+        self.queues.set_deferred(queue, false);
         self.searches.resumed = Some(queue);
         self.woken.push_back(self.queues.at(queue).lock);
         self.searches.is_resumed = self.woken.len() == 1;
-        self.wake(false, events);
+        self.serve_marked_locks(false, events);
         self.searches.resumed = None;
     }
 
     /// Whether a claim is that of a worker whose wait [`Self::extend_wait`] may extend.
-    pub(in crate::machine) fn may_extend_wait(&self, ticket: &Ticket) -> bool {
-        self.remembers_searches()
-            && ticket.asked().is_some_and(LockSet::is_for_item)
+    pub(in crate::machine) fn can_extend_wait(&self, ticket: &Ticket) -> bool {
+        self.has_search_cache()
+            && ticket.requested_locks().is_some_and(LockSet::is_for_item)
             && !(ticket.offered || ticket.is_passed_over())
     }
 
@@ -114,14 +118,14 @@ impl Machine {
         let ticket = self.tickets.at(at);
         let is_left = |queue| self.queues.at(queue).in_work || self.searches.resumed == Some(queue);
         let entries = || self.queues.entries_of(ticket);
-        let is_undecided = self.may_extend_wait(ticket)
+        let is_undecided = self.can_extend_wait(ticket)
             && (entries().any(|(_, entry)| is_left(entry.queue))
-                || self.reviews.are_in(ticket.zone))
-            && self.why_over(ticket) == Refusal::NoItem
-            && self.is_allowed(ticket);
+                || self.reviews.has_any_in(ticket.zone))
+            && self.wait_end_refusal(ticket) == Refusal::NoItem
+            && self.is_ticket_allowed(ticket);
         if is_undecided {
             let until = self.stamp.plus(WAIT_EXTENSION);
-            self.tickets.change(at, |ticket| {
+            self.tickets.update(at, |ticket| {
                 ticket.deadline = until;
                 ticket.callers.iter_mut().for_each(|it| it.until = until);
             });
@@ -133,10 +137,10 @@ impl Machine {
     /// later ones would undo its work.
     pub(in crate::machine) fn end_searches(&mut self) {
         let mut queues = core::mem::take(&mut self.searches).postponed;
-        queues.sort_by_cached_key(|at| self.first_turn_at(self.queues.at(*at).lock));
+        queues.sort_by_cached_key(|at| self.first_queue_key_at(self.queues.at(*at).lock));
         for queue in queues {
-            self.queues.set_in_work(queue, false);
-            self.defer(queue);
+            self.queues.set_deferred(queue, false);
+            self.defer_queue(queue);
         }
     }
 }

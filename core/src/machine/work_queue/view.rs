@@ -4,9 +4,9 @@ use super::{Item, ItemFailure, ItemState};
 use crate::base::ids::{Fence, ItemId, ZoneId};
 use crate::base::name_pairs::RawPair;
 use crate::base::time::ClusterTime;
-use crate::machine::lock::grant::millis;
+use crate::machine::lock::grant::millis_rounded_down;
 use crate::machine::store::WorkQueue;
-use crate::machine::{Machine, u64_of};
+use crate::machine::{Machine, len_to_u64};
 use crate::protocol::key::{ITEM_NAME, Key, QUEUE_NAME, Value};
 use alloc::string::{String, ToString};
 use bytes::Bytes;
@@ -44,7 +44,7 @@ pub struct ItemView {
 impl ItemView {
     /// The key after which the next page of a list begins.
     pub fn cursor(&self) -> Key {
-        let key = self.channel.with(ITEM_NAME, Value::U64(self.id.get()));
+        let key = self.channel.with_pair(ITEM_NAME, Value::U64(self.id.get()));
         key.unwrap_or_else(|_| self.channel.clone())
     }
 }
@@ -78,8 +78,8 @@ impl QueueView {
 
     /// The pairs of the queue with this name.
     pub(crate) fn pairs_of(name: &str) -> Key {
-        let name = RawPair::text(QUEUE_NAME, name.as_bytes());
-        Key::of_raw([name].into_iter()).unwrap_or_else(|| panic!("a pair makes a key"))
+        let name = RawPair::from_text(QUEUE_NAME, name.as_bytes());
+        Key::from_raw_pairs([name].into_iter()).unwrap_or_else(|| panic!("a pair makes a key"))
     }
 }
 
@@ -91,11 +91,11 @@ impl Machine {
         from: Bound<ItemId>,
     ) -> impl Iterator<Item = &'a Item> + use<'a> {
         let queue = self.items.queue(zone, queue).into_iter();
-        queue.flat_map(move |queue| self.items.of(queue, from))
+        queue.flat_map(move |queue| self.items.in_queue(queue, from))
     }
 
     /// The item with this number.
-    pub(crate) fn item_numbered(&self, zone: ZoneId, id: ItemId) -> Option<&Item> {
+    pub(crate) fn item_by_id(&self, zone: ZoneId, id: ItemId) -> Option<&Item> {
         self.items.get(zone, &id)
     }
 
@@ -109,7 +109,7 @@ impl Machine {
     }
 
     /// The work queue with this name, with times counted from `now`.
-    pub(crate) fn work_queue(
+    pub(crate) fn work_queue_view(
         &self,
         zone: ZoneId,
         name: &str,
@@ -132,8 +132,11 @@ impl Machine {
             priority: item.priority,
             attempts: item.attempts,
             attempts_max: item.attempts_max,
-            age_ms: millis(now.since(item.since)),
-            remaining_ms: item.state.is_timed().then(|| millis(item.until.since(now))),
+            age_ms: millis_rounded_down(now.since(item.since)),
+            remaining_ms: item
+                .state
+                .is_timed()
+                .then(|| millis_rounded_down(item.until.since(now))),
             fence: worker.map(|grant| grant.fence),
             holder: Bytes::copy_from_slice(worker.map_or(&[], |grant| self.holder_name(grant))),
             last_failure: item.failure.as_deref().cloned(),
@@ -141,13 +144,13 @@ impl Machine {
     }
 
     /// The item that the grant with this fence has. `None` if it has none, or has ended.
-    pub fn item_taken(&self, zone: ZoneId, fence: Fence) -> Option<ItemView> {
-        let grant = self.grants.at(self.grant_under(zone, fence)?);
+    pub fn item_view_by_fence(&self, zone: ZoneId, fence: Fence) -> Option<ItemView> {
+        let grant = self.grants.at(self.grant_by_fence(zone, fence)?);
         Some(self.item_view(self.items.at(self.item_of(grant)?), self.stamp))
     }
 
     /// The work queues of all zones, in no particular order, with times counted from `now`.
-    pub fn work_queues(&self, now: ClusterTime) -> impl Iterator<Item = (ZoneId, QueueView)> {
+    pub fn work_queue_views(&self, now: ClusterTime) -> impl Iterator<Item = (ZoneId, QueueView)> {
         let all = self.items.queues();
         all.map(move |queue| (queue.zone, self.queue_view(queue, now)))
     }
@@ -155,16 +158,18 @@ impl Machine {
     fn queue_view(&self, queue: &WorkQueue, now: ClusterTime) -> QueueView {
         let counts = queue.counts();
         let workers = self.workers.of_queue(queue.zone, &queue.name);
-        let workers = workers.map(|(key, _)| self.waiting_for(queue.zone, key.as_bytes()));
+        let workers = workers.map(|(key, _)| self.waiter_count(queue.zone, key.as_bytes()));
         QueueView {
             name: queue.name.to_string(),
-            depth: u64_of(counts.items - counts.taken - counts.failed),
-            ready: u64_of(queue.ready()),
-            taken: u64_of(counts.taken),
-            failed: u64_of(counts.failed),
-            bytes: u64_of(counts.bytes),
+            depth: len_to_u64(counts.items - counts.taken - counts.failed),
+            ready: len_to_u64(queue.ready_count()),
+            taken: len_to_u64(counts.taken),
+            failed: len_to_u64(counts.failed),
+            bytes: len_to_u64(counts.bytes),
             workers: workers.map(u64::from).sum(),
-            oldest_ms: queue.oldest().map(|since| millis(now.since(since))),
+            oldest_ms: queue
+                .oldest_push_time()
+                .map(|since| millis_rounded_down(now.since(since))),
         }
     }
 }

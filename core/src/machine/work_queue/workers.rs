@@ -9,11 +9,11 @@ use crate::base::ids::ZoneId;
 use crate::base::name_pairs::RawPair;
 use crate::collections::table::Ref;
 use crate::machine::Machine;
-use crate::machine::integrity::audit::{AuditResult, must};
+use crate::machine::integrity::audit::{AuditResult, ensure};
 use crate::machine::store::queue_key::QueueKey;
 use crate::machine::store::records::Lock;
 use crate::protocol::answer::Event;
-use crate::protocol::key::{Key, KeyKind, LIMIT_NAME, QUEUE_NAME, text_in};
+use crate::protocol::key::{Key, KeyKind, LIMIT_NAME, QUEUE_NAME, reserved_text};
 use crate::protocol::lock_set::Part;
 use crate::protocol::selector::Selector;
 use crate::protocol::worker_request::WorkerRequest;
@@ -25,12 +25,12 @@ use alloc::vec::Vec;
 pub(in crate::machine) struct WaitingWorkers {
     /// By zone and key. Those of one queue are neighbours.
     locks: BTreeMap<ZoneId, BTreeMap<Key, WorkerRequest>>,
-    /// The terms of their selectors, by [`queue_of`].
+    /// The terms of their selectors, by [`zone_and_queue_hash`].
     terms: BTreeMap<(ZoneId, u64), usize>,
 }
 
 /// The zone and the hash of the queue of a channel, or of a lock for workers.
-fn queue_of(zone: ZoneId, key: &Key) -> (ZoneId, u64) {
+fn zone_and_queue_hash(zone: ZoneId, key: &Key) -> (ZoneId, u64) {
     (zone, hash64(key.queue().as_bytes()))
 }
 
@@ -45,15 +45,15 @@ impl WaitingWorkers {
     }
 
     /// The number of terms with which a channel is matched when it becomes ready.
-    pub(in crate::machine) fn terms_for(&self, zone: ZoneId, channel: &Key) -> usize {
+    pub(in crate::machine) fn term_count_for(&self, zone: ZoneId, channel: &Key) -> usize {
         self.terms
-            .get(&queue_of(zone, channel))
+            .get(&zone_and_queue_hash(zone, channel))
             .copied()
             .unwrap_or(0)
     }
 
     /// Whether workers wait for this lock.
-    pub(super) fn has(&self, zone: ZoneId, key: &Key) -> bool {
+    pub(super) fn contains(&self, zone: ZoneId, key: &Key) -> bool {
         self.locks
             .get(&zone)
             .is_some_and(|all| all.contains_key(key))
@@ -63,9 +63,13 @@ impl WaitingWorkers {
     pub(in crate::machine) fn insert(&mut self, zone: ZoneId, key: &[u8]) {
         if KeyKind::of(key) == KeyKind::Workers {
             let key = Key::copied(key);
-            if let Some(take) = WorkerRequest::of(&key).filter(|_| !self.has(zone, &key)) {
-                if let Some(terms) = take.selector.as_ref().map(Selector::terms) {
-                    *self.terms.entry(queue_of(zone, &key)).or_default() += terms;
+            if let Some(take) = WorkerRequest::from_key(&key).filter(|_| !self.contains(zone, &key))
+            {
+                if let Some(terms) = take.selector.as_ref().map(Selector::term_count) {
+                    *self
+                        .terms
+                        .entry(zone_and_queue_hash(zone, &key))
+                        .or_default() += terms;
                 }
                 self.locks.entry(zone).or_default().insert(key, take);
             }
@@ -81,9 +85,9 @@ impl WaitingWorkers {
         if all.is_empty() {
             self.locks.remove(&zone);
         }
-        let queue = queue_of(zone, key);
+        let queue = zone_and_queue_hash(zone, key);
         if let Some((selector, terms)) = selector.zip(self.terms.get_mut(&queue)) {
-            *terms -= selector.terms();
+            *terms -= selector.term_count();
             if *terms == 0 {
                 self.terms.remove(&queue);
             }
@@ -99,7 +103,8 @@ impl WaitingWorkers {
         zone: ZoneId,
         name: &str,
     ) -> impl Iterator<Item = (&Key, &WorkerRequest)> {
-        let first = Key::of_raw([RawPair::text(QUEUE_NAME, name.as_bytes())].into_iter());
+        let first =
+            Key::from_raw_pairs([RawPair::from_text(QUEUE_NAME, name.as_bytes())].into_iter());
         let all = self.locks.get(&zone).zip(first).into_iter();
         let all = all.flat_map(|(all, first)| all.range(first..));
         all.take_while(move |(key, _)| key.queue() == name)
@@ -108,7 +113,7 @@ impl WaitingWorkers {
 
 impl Machine {
     /// Whether a worker's selector matches a channel, and the worker tolerates its taints.
-    pub(in crate::machine) fn accepts(
+    pub(in crate::machine) fn worker_accepts_channel(
         &self,
         zone: ZoneId,
         take: &WorkerRequest,
@@ -128,12 +133,12 @@ impl Machine {
     ) {
         if !self.workers.is_empty() {
             self.mark_workers_of(zone, channel.as_bytes());
-            self.budget.allow_one();
-            self.wake(false, events);
+            self.budget.allow_one_key();
+            self.serve_marked_locks(false, events);
         }
     }
 
-    /// Marks the workers that accept a channel for [`Self::wake`], if the channel is ready.
+    /// Marks the workers that accept a channel for [`Self::serve_marked_locks`], if the channel is ready.
     pub(super) fn mark_workers_of(&mut self, zone: ZoneId, channel: &[u8]) {
         let marked = self.workers_for_channel(zone, channel);
         self.woken.extend(marked);
@@ -141,10 +146,10 @@ impl Machine {
 
     /// The workers to wake for a channel. If they wait and a limit stops it, it waits at that limit.
     pub(super) fn workers_for_channel(&mut self, zone: ZoneId, channel: &[u8]) -> Vec<Ref<Lock>> {
-        let queue = text_in(channel, QUEUE_NAME);
+        let queue = reserved_text(channel, QUEUE_NAME);
         let has_workers = self.workers.of_queue(zone, queue).next().is_some();
         let is_waiting = |item: &Item| item.state == ItemState::Waiting;
-        let first = self.items.first_of(zone, channel);
+        let first = self.items.first_in_channel(zone, channel);
         let Some(next) = first.filter(|at| has_workers && is_waiting(self.items.at(*at))) else {
             return Vec::new();
         };
@@ -155,19 +160,20 @@ impl Machine {
         // A group that is being dissolved would lose the channel, and with it the workers.
         let full = self.full_counter_of(zone, channel);
         let full = full.filter(|_| !self.items.has_reopening(zone));
-        if self.remembers_searches() {
+        if self.has_search_cache() {
             // Otherwise pushes could outrun the searches.
             self.add_waiting_kinds(zone, queue);
             self.complete_verdicts(next);
-            full.iter().for_each(|counter| self.park(next, counter));
+            full.iter()
+                .for_each(|counter| self.park_channel(next, counter));
         }
         if full.is_some() {
             return Vec::new();
         }
         let workers = self.workers.of_queue(zone, queue);
-        self.in_turn(
+        self.workers_by_arrival(
             zone,
-            workers.filter(|(_, take)| self.accepts(zone, take, channel)),
+            workers.filter(|(_, take)| self.worker_accepts_channel(zone, take, channel)),
         )
     }
 
@@ -175,9 +181,9 @@ impl Machine {
     /// the workers are marked when a permit comes back.
     fn full_counter_of(&self, zone: ZoneId, channel: &[u8]) -> Option<Key> {
         let is_full = |counter: &Part| {
-            let lock = self.locks.named(zone, counter.key.as_bytes());
+            let lock = self.locks.find(zone, counter.key.as_bytes());
             let taken = lock.map_or(0, |lock| self.locks.permits_taken(lock));
-            taken >= counter.mode.numbers().2.into()
+            taken >= counter.mode.to_numbers().2.into()
         };
         match self.counters_of_channel(zone, channel) {
             Ok(counters) => counters.into_iter().find(is_full).map(|it| it.key),
@@ -188,28 +194,30 @@ impl Machine {
     /// Lets all waiting workers search again, so that their blocked channels join groups.
     pub(in crate::machine) fn defer_all_workers(&mut self) {
         let zones = self.workers.locks.iter();
-        let locks = zones.flat_map(|(zone, all)| self.in_turn(*zone, all.iter()));
+        let locks = zones.flat_map(|(zone, all)| self.workers_by_arrival(*zone, all.iter()));
         let queues: Vec<_> = locks.filter_map(|at| self.locks.at(at).queue).collect();
         for queue in queues {
-            self.defer(queue);
+            self.defer_queue(queue);
         }
     }
 
     /// The turn of the first worker or claim that waits for this lock.
-    pub(in crate::machine) fn first_turn_at(&self, lock: Ref<Lock>) -> Option<QueueKey> {
-        let front = self.queues.front(self.queues.of(self.locks.at(lock))?)?;
+    pub(in crate::machine) fn first_queue_key_at(&self, lock: Ref<Lock>) -> Option<QueueKey> {
+        let front = self
+            .queues
+            .next_to_serve(self.queues.for_lock(self.locks.at(lock))?)?;
         Some(self.queue_key_at(front))
     }
 
     /// The locks of these workers, ordered by the arrival of the first worker of each.
-    fn in_turn<'a>(
+    fn workers_by_arrival<'a>(
         &self,
         zone: ZoneId,
         workers: impl Iterator<Item = (&'a Key, &'a WorkerRequest)>,
     ) -> Vec<Ref<Lock>> {
         let fronts = workers.filter_map(|(key, _)| {
-            let lock = self.locks.named(zone, key.as_bytes())?;
-            Some((self.first_turn_at(lock)?, lock))
+            let lock = self.locks.find(zone, key.as_bytes())?;
+            Some((self.first_queue_key_at(lock)?, lock))
         });
         let mut fronts: Vec<(QueueKey, Ref<Lock>)> = fronts.collect();
         fronts.sort_by_key(|(queue_key, _)| *queue_key);
@@ -218,28 +226,30 @@ impl Machine {
 
     /// The locks of the workers whose queue has ready channels that may count in one of these counters,
     /// and of those that accept `channel`.
-    pub(super) fn workers_for(
+    pub(super) fn workers_for_counters(
         &self,
         zone: ZoneId,
         counters: &[&[u8]],
         channel: Option<&[u8]>,
     ) -> Vec<Ref<Lock>> {
         let may_count = |name: &str| {
-            let mut queues = counters.iter().map(|it| text_in(it, QUEUE_NAME));
+            let mut queues = counters.iter().map(|it| reserved_text(it, QUEUE_NAME));
             queues.any(|queue| queue.is_empty() || queue == name)
         };
         let all = self.workers.in_zone(zone).filter(|(key, take)| {
             let name = key.queue();
-            let accepts = |it| text_in(it, QUEUE_NAME) == name && self.accepts(zone, take, it);
+            let accepts = |it| {
+                reserved_text(it, QUEUE_NAME) == name && self.worker_accepts_channel(zone, take, it)
+            };
             may_count(name) && self.has_ready_channels(zone, name) || channel.is_some_and(accepts)
         });
-        self.in_turn(zone, all)
+        self.workers_by_arrival(zone, all)
     }
 
     /// The locks of the workers whose queue has ready channels.
     pub(in crate::machine) fn workers_with_ready_channels(&self, zone: ZoneId) -> Vec<Ref<Lock>> {
         let all = self.workers.in_zone(zone);
-        self.in_turn(
+        self.workers_by_arrival(
             zone,
             all.filter(|(key, _)| self.has_ready_channels(zone, key.queue())),
         )
@@ -247,27 +257,29 @@ impl Machine {
 
     fn has_ready_channels(&self, zone: ZoneId, queue: &str) -> bool {
         let queue = self.items.queue(zone, queue);
-        queue.is_some_and(|it| it.ready() > 0)
+        queue.is_some_and(|it| it.ready_count() > 0)
     }
 
     /// Whether a counter may have kept workers from a channel. One that stops a whole queue needs no group.
-    fn may_block_workers(&self, counter: &Lock) -> bool {
-        !self.remembers_searches()
+    fn can_block_workers(&self, counter: &Lock) -> bool {
+        !self.has_search_cache()
             || self.items.has_group_at(counter.zone, &counter.key)
-            || !text_in(&counter.key, QUEUE_NAME).is_empty()
+            || !reserved_text(&counter.key, QUEUE_NAME).is_empty()
     }
 
     /// Whether the limit of a counter exists and has room. The counter may know an outdated maximum.
     pub(super) fn has_free_permit(&self, at: Ref<Lock>) -> bool {
         let lock = self.locks.at(at);
-        let limit = self.rules.get(lock.zone, text_in(&lock.key, LIMIT_NAME));
+        let limit = self
+            .rules
+            .get(lock.zone, reserved_text(&lock.key, LIMIT_NAME));
         let taken = self.locks.permits_taken(at);
         limit.is_some_and(|limit| limit.max.is_none_or(|max| taken < max.into()))
     }
 
     /// Removes what a woken lock does not need any more, and marks the workers that it may have
     /// kept from a channel.
-    pub(in crate::machine) fn tidy_up_beside_workers(&mut self, at: Ref<Lock>) {
+    pub(in crate::machine) fn prune_lock_and_mark_workers(&mut self, at: Ref<Lock>) {
         let lock = self.locks.at(at);
         let (zone, mut workers) = (lock.zone, None);
         let marked = match KeyKind::of(&lock.key) {
@@ -275,8 +287,8 @@ impl Machine {
                 let channel = lock.key.clone();
                 self.workers_for_channel(zone, &channel)
             }
-            KeyKind::Counter if self.has_free_permit(at) && self.may_block_workers(lock) => {
-                self.workers_for(zone, &[&lock.key], None)
+            KeyKind::Counter if self.has_free_permit(at) && self.can_block_workers(lock) => {
+                self.workers_for_counters(zone, &[&lock.key], None)
             }
             KeyKind::Workers => {
                 workers = Some(Key::copied(&lock.key));
@@ -290,8 +302,8 @@ impl Machine {
                 self.woken.push_back(lock);
             }
         }
-        self.locks.tidy_up(at, &mut self.queues);
-        if let Some(key) = workers.filter(|_| self.locks.peek(at).is_none()) {
+        self.locks.remove_if_unused(at, &mut self.queues);
+        if let Some(key) = workers.filter(|_| self.locks.try_at(at).is_none()) {
             self.workers.remove(zone, &key);
         }
     }
@@ -306,6 +318,6 @@ impl Machine {
 
     pub(in crate::machine) fn audit_workers(&self) -> AuditResult {
         let are_known = self.workers == self.waiting_workers();
-        must(are_known, "a queue finds its waiting workers")
+        ensure(are_known, "a queue finds its waiting workers")
     }
 }

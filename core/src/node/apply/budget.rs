@@ -18,7 +18,7 @@ const COMMAND_WORK: usize = 64;
 /// The bytes of an entry that are one unit of work.
 const BYTES_A_UNIT: usize = 16;
 /// The time to the next round. Any will do, since the host first sends what this round has produced.
-const PAUSE: Duration = Duration::from_nanos(1);
+const ROUND_PAUSE: Duration = Duration::from_nanos(1);
 
 #[derive(Debug, Default)]
 pub(in crate::node) struct ApplyProgress {
@@ -46,7 +46,7 @@ impl ApplyProgress {
     }
 
     /// The loaded entry of `slot`. Earlier ones are dropped.
-    fn loaded(&mut self, slot: Slot) -> Option<&Entry> {
+    fn loaded_entry(&mut self, slot: Slot) -> Option<&Entry> {
         while self.loaded.pop_front_if(|(of, _)| *of < slot).is_some() {}
         let (first, entry) = self.loaded.front()?;
         (*first == slot).then_some(entry)
@@ -62,24 +62,24 @@ impl Node {
             && !self.halted
         {
             let slot = self.machine.applied().next();
-            let loaded = self.applying.loaded(slot);
+            let loaded = self.applying.loaded_entry(slot);
             let Some(entry) = loaded.or(self.replica.decided_entry(slot)).cloned() else {
-                self.load_own(slot);
+                self.load_local_log(slot);
                 break;
             };
-            self.apply_counted(slot, &entry);
+            self.apply_and_count_work(slot, &entry);
         }
-        self.tell_applied(before);
+        self.notify_after_apply(before);
     }
 
-    fn apply_counted(&mut self, slot: Slot, entry: &Entry) {
-        let before = self.work();
-        self.apply(slot, entry);
+    fn apply_and_count_work(&mut self, slot: Slot, entry: &Entry) {
+        let before = self.total_work();
+        self.apply_entry(slot, entry);
         let commands = entry.commands().count();
         let own = (1 + commands) * COMMAND_WORK + entry.bytes().len() / BYTES_A_UNIT;
-        self.applying.spent += self.work() - before + u64::try_from(own).unwrap_or_default();
+        self.applying.spent += self.total_work() - before + u64::try_from(own).unwrap_or_default();
         if self.applying.spent >= self.limits.queues.apply_work {
-            self.applying.resume_at = Some(self.now.plus(PAUSE));
+            self.applying.resume_at = Some(self.now.plus(ROUND_PAUSE));
         }
     }
 
@@ -96,7 +96,7 @@ impl Node {
         let is_behind = machine.applied() < self.replica.decided();
         self.replica
             .hold_proposals(is_behind && self.applying.resume_at.is_some());
-        self.replica.on_flush_by(
+        self.replica.on_flush_with_lanes(
             self.now,
             &|command| machine.lane_and_cost(command),
             &mut self.effects,

@@ -32,7 +32,7 @@ struct PeerDigest {
 impl PeerDigest {
     /// Whether the peer reported recently. Only such peers count as different, or the few servers
     /// that are left could stop because of one that is gone.
-    fn is_there(&self, now: HostTime) -> bool {
+    fn is_recent(&self, now: HostTime) -> bool {
         now.since(self.at) < CHECK_QUORUM
     }
 }
@@ -50,7 +50,7 @@ pub(in crate::node) struct Digests {
 }
 
 impl Digests {
-    fn note(&mut self, StateDigest { slot, hash }: StateDigest) {
+    fn record_local(&mut self, StateDigest { slot, hash }: StateDigest) {
         if slot != self.last.next() {
             self.own.clear(); // a snapshot replaced the slots in between
         }
@@ -72,7 +72,7 @@ impl Digests {
         self.own.get(index).map(|own| *own == theirs.hash)
     }
 
-    fn hear(&mut self, now: HostTime, (from, boot): (NodeId, Boot), digest: StateDigest) {
+    fn on_peer_digest(&mut self, now: HostTime, (from, boot): (NodeId, Boot), digest: StateDigest) {
         let last = self.last;
         let mut heard = self.heard.get(&from).copied().unwrap_or_default();
         if boot < heard.boot {
@@ -100,7 +100,7 @@ impl Digests {
         }
         heard.at = now;
         self.heard.insert(from, heard);
-        let is_alone = self.is_alone(now);
+        let is_alone = self.is_outvoted(now);
         self.alone = is_alone.then(|| self.alone.unwrap_or(now));
     }
 
@@ -111,12 +111,13 @@ impl Digests {
     /// A peer supports this server if it had the same state at the slot where the others differ,
     /// even if it is gone by now. A peer that is connected and has not differed counts too, as it
     /// may still agree.
-    fn is_alone(&self, now: HostTime) -> bool {
+    fn is_outvoted(&self, now: HostTime) -> bool {
         let heard = || self.heard.values();
-        let differ = heard().filter(|heard| heard.is_there(now) && heard.differs.is_some());
+        let differ = heard().filter(|heard| heard.is_recent(now) && heard.differs.is_some());
         let at = differ.clone().filter_map(|heard| heard.differs).max();
-        let stand_by = heard()
-            .filter(|heard| heard.differs.is_none() && (heard.is_there(now) || heard.agreed >= at));
+        let stand_by = heard().filter(|heard| {
+            heard.differs.is_none() && (heard.is_recent(now) || heard.agreed >= at)
+        });
         differ.count() > stand_by.count()
     }
 
@@ -126,8 +127,7 @@ impl Digests {
         self.alone.map(|since| since.plus(ELECTION_TIMEOUT))
     }
 
-    /// How many peers had the same state as this server.
-    pub(in crate::node) fn agreeing(&self) -> usize {
+    pub(in crate::node) fn agreeing_peer_count(&self) -> usize {
         let heard = self.heard.values();
         heard
             .filter(|heard| heard.agreed.is_some() && heard.differs.is_none())
@@ -137,36 +137,36 @@ impl Digests {
 
 impl Node {
     /// Records the digest after an entry was applied, or of an initial state.
-    pub(in crate::node) fn note_digest(&mut self) {
-        if self.machine.form() == StateScope::Full {
+    pub(in crate::node) fn record_digest(&mut self) {
+        if self.machine.scope() == StateScope::Full {
             let digest = StateDigest {
                 slot: self.machine.applied(),
                 hash: self.machine.digest(),
             };
-            self.digests.note(digest);
-            self.replica.tell_digest(digest);
+            self.digests.record_local(digest);
+            self.replica.set_digest(digest);
         }
     }
 
     /// Starts anew with another state. Digests that were received for the old one say nothing about
     /// it.
-    pub(in crate::node) fn begin_digests(&mut self) {
+    pub(in crate::node) fn reset_digests(&mut self) {
         self.digests = Digests::default();
-        self.note_digest();
+        self.record_digest();
     }
 
     /// A peer that keeps locks reported its state.
-    pub(in crate::node) fn hear_digest(
+    pub(in crate::node) fn on_peer_digest(
         &mut self,
         from: NodeId,
         boot: Boot,
         digest: Option<StateDigest>,
     ) {
-        let shared = self.machine.shared();
+        let shared = self.machine.shared_config();
         let is_member = |node: &NodeId| shared.member(*node).is_some();
         self.digests.heard.retain(|node, _| is_member(node));
         if let Some(digest) = digest.filter(|_| is_member(&from)) {
-            self.digests.hear(self.now, (from, boot), digest);
+            self.digests.on_peer_digest(self.now, (from, boot), digest);
         }
     }
 
@@ -176,7 +176,7 @@ impl Node {
             return;
         }
         self.digests.alone = None;
-        if self.digests.is_alone(self.now) {
+        if self.digests.is_outvoted(self.now) {
             let slot = self.machine.applied();
             self.halt(HaltReason::StateDiverged { slot });
         }

@@ -35,7 +35,7 @@ pub struct Convert {
 impl Convert {
     /// The change as text for a signature: each lock in quotes, with its new mode.
     pub fn said(&self) -> String {
-        modes_said(&self.parts)
+        modes_signing_text(&self.parts)
     }
 
     /// The proof of the grant. Its token belongs to the first of the keys.
@@ -51,7 +51,7 @@ impl Convert {
 }
 
 /// Locks as text for a signature: each in quotes, with its mode.
-fn modes_said(parts: &LockSet) -> String {
+fn modes_signing_text(parts: &LockSet) -> String {
     let mut said = String::new();
     for part in parts.iter() {
         let between = if said.is_empty() { "" } else { " " };
@@ -68,17 +68,17 @@ fn modes_said(parts: &LockSet) -> String {
 }
 
 /// The text that a client signs to take these locks with `key`: `take "a" exclusive <key>`.
-pub fn claim_said(parts: &LockSet, key: &PublicKey) -> String {
-    format!("take {} {key}", modes_said(parts))
+pub fn claim_signing_text(parts: &LockSet, key: &PublicKey) -> String {
+    format!("take {} {key}", modes_signing_text(parts))
 }
 
 impl Request {
     /// Whether the request is a claim with a signature that its key did not make.
-    pub(in crate::node) fn is_signed_wrongly(&self) -> bool {
+    pub(in crate::node) fn has_bad_signature(&self) -> bool {
         let (Some(by), ClientRequest::Acquire(claim)) = (&self.claimant, self.ask.inner()) else {
             return false;
         };
-        let said = claim_said(&claim.parts, &by.key);
+        let said = claim_signing_text(&claim.parts, &by.key);
         by.signature
             .is_some_and(|signature| !by.key.has_signed_bytes(said.as_bytes(), &signature))
     }
@@ -86,7 +86,7 @@ impl Request {
 
 /// A write as text for a signature. It omits fields that are not set, and has the value in hex
 /// digits.
-pub fn said(write: &Write) -> String {
+pub fn write_signing_text(write: &Write) -> String {
     let hex =
         |value: &Bytes| -> String { value.iter().map(|byte| format!("{byte:02x}")).collect() };
     let (labels, taints) = (write.labels.as_ref(), write.taints.as_ref());
@@ -238,7 +238,7 @@ impl ClientRequest {
             proof: Some(proof),
         } = &mut ask
         {
-            *proof = proof.signed(by, SignedAction::Write(&said(write)))?;
+            *proof = proof.signed(by, SignedAction::Write(&write_signing_text(write)))?;
         } else if let Self::Read(Query::Verify(verify)) | Self::Stale(Query::Verify(verify)) =
             &mut ask
             && verify.bound.is_none()

@@ -13,19 +13,19 @@ use bytes::Bytes;
 
 impl PendingCommands {
     /// Puts aside a command that is not proposed again, without its bytes and its request.
-    pub(super) fn put_aside(&mut self, number: u64) {
+    pub(super) fn park_abandoned(&mut self, number: u64) {
         if let Some(mut waiting) = self.remove(number) {
             (waiting.command, waiting.caller.to_check) = (Bytes::new(), None);
             self.left.insert(number, waiting);
         }
     }
 
-    pub(super) fn put_unwanted_aside(&mut self) {
-        let unwanted = self.commands.iter().filter(|(_, it)| !it.is_wanted());
+    pub(super) fn park_all_abandoned(&mut self) {
+        let unwanted = self.commands.iter().filter(|(_, it)| !it.needs_retry());
         let numbers: Vec<u64> = unwanted.map(|(number, _)| number).collect();
         numbers
             .into_iter()
-            .for_each(|number| self.put_aside(number));
+            .for_each(|number| self.park_abandoned(number));
     }
 
     /// Forgets commands whose validity has ended, since they can no longer take effect.
@@ -35,7 +35,11 @@ impl PendingCommands {
 
     /// A leader refused the command, or it never left this server. Once that holds for each of its
     /// proposals, the command is over.
-    pub(super) fn left_was_lost(&mut self, number: u64, reason: Option<ProposalRefusal>) {
+    pub(super) fn on_abandoned_proposal_lost(
+        &mut self,
+        number: u64,
+        reason: Option<ProposalRefusal>,
+    ) {
         if let Some(waiting) = self.left.get_mut(&number) {
             match reason {
                 Some(_) => waiting.refused = reason,

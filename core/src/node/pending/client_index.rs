@@ -15,7 +15,7 @@ enum RetryKey {
 }
 
 impl RetryKey {
-    const fn of(zone: ZoneId, client: RetryIdentity) -> Option<Self> {
+    const fn from_client(zone: ZoneId, client: RetryIdentity) -> Option<Self> {
         match client {
             RetryIdentity::None => None,
             RetryIdentity::Key(id) => Some(Self::Key(zone, id)),
@@ -37,7 +37,7 @@ pub(super) struct ClientIndex {
 impl PendingCommands {
     /// Whether a request of this client waits for the log, so that the next one repeats it.
     pub(in crate::node) fn has_request(&mut self, zone: ZoneId, client: RetryIdentity) -> bool {
-        let Some(name) = RetryKey::of(zone, client) else {
+        let Some(name) = RetryKey::from_client(zone, client) else {
             return false;
         };
         let (commands, left, index) = (&self.commands, &self.left, &mut self.clients);
@@ -46,7 +46,7 @@ impl PendingCommands {
         let from = core::mem::replace(&mut index.next, self.seq + 1);
         let new_left = left.range(from..).map(|(number, it)| (*number, it));
         for (number, waiting) in commands.iter_from(from).chain(new_left) {
-            if let Some(name) = RetryKey::of(waiting.caller.zone, waiting.caller.client) {
+            if let Some(name) = RetryKey::from_client(waiting.caller.zone, waiting.caller.client) {
                 index.by_name.insert((name, number));
                 index.to_check.push_back((name, number));
             }

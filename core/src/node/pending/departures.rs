@@ -25,7 +25,7 @@ pub(super) struct DepartureReports {
 }
 
 impl PendingCommands {
-    fn has_room_for_report(&self) -> bool {
+    fn can_propose_report(&self) -> bool {
         let proposed = &self.departures.proposed;
         let is_answered = |number: &u64| self.commands.get(*number).is_none();
         proposed.len() < OPEN_MAX || proposed.front().is_some_and(is_answered)
@@ -43,18 +43,18 @@ impl PendingCommands {
 
 impl Node {
     /// Reports that no caller of this server waits for a ticket any more.
-    pub(in crate::node) fn report_abandoned(&mut self, abandoned: AbandonedTicket) {
+    pub(in crate::node) fn queue_abandoned_report(&mut self, abandoned: AbandonedTicket) {
         let lane = Lane::new(abandoned.zone, false);
         self.pending.departures.callers.push(lane, abandoned);
         self.report_departures(1);
     }
 
     /// Reports that a session has no connection to this server any more.
-    pub(in crate::node) fn report_detached(&mut self, zone: ZoneId, session: SessionId) {
+    pub(in crate::node) fn queue_detached_report(&mut self, zone: ZoneId, session: SessionId) {
         let DepartureReports {
             sessions, queued, ..
         } = &mut self.pending.departures;
-        if self.machine.lives_connected(zone, session) && queued.insert((zone, session)) {
+        if self.machine.is_connection_bound(zone, session) && queued.insert((zone, session)) {
             sessions.push(Lane::new(zone, false), (zone, session));
             self.report_departures(1);
         }
@@ -62,7 +62,7 @@ impl Node {
 
     pub(in crate::node) fn can_report_departure(&self) -> bool {
         let has_callers = !self.pending.departures.callers.is_empty();
-        (has_callers || self.can_detach()) && self.pending.has_room_for_report()
+        (has_callers || self.can_detach()) && self.pending.can_propose_report()
     }
 
     fn can_detach(&self) -> bool {
@@ -75,26 +75,26 @@ impl Node {
             if !self.can_report_departure() {
                 break;
             }
-            if self.propose_report() {
+            if self.propose_departure_report() {
                 self.pending.count_report();
             }
         }
     }
 
     /// Proposes the next report. Returns false if the log does not need it.
-    fn propose_report(&mut self) -> bool {
+    fn propose_departure_report(&mut self) -> bool {
         if self.can_detach()
             && let Some((zone, session)) = self.pending.departures.sessions.pop()
         {
             self.pending.departures.queued.remove(&(zone, session));
             let is_needed =
-                !self.is_attached(zone, session) && self.machine.lives_connected(zone, session);
+                !self.is_attached(zone, session) && self.machine.is_connection_bound(zone, session);
             if is_needed {
-                self.order(zone, Operation::Detach { session });
+                self.propose_internal(zone, Operation::Detach { session });
             }
             return is_needed;
         }
         let abandoned = self.pending.departures.callers.pop();
-        abandoned.is_some_and(|abandoned| self.desert(abandoned, false))
+        abandoned.is_some_and(|abandoned| self.report_abandoned_ticket(abandoned, false))
     }
 }

@@ -2,7 +2,7 @@
 
 use super::ReplyTo;
 use crate::base::ids::ZoneId;
-use crate::collections::fair_queue::{Lane, LaneCounts, has_room};
+use crate::collections::fair_queue::{Lane, LaneCounts, has_capacity};
 use crate::node::QueueLimits;
 use crate::protocol::command::Operation;
 
@@ -34,12 +34,17 @@ impl LaneOccupancy {
     }
 
     /// Whether another request of `lane` may be proposed.
-    pub(super) fn has_room(&self, lane: Lane, operation: &Operation, queues: &QueueLimits) -> bool {
-        let (total, own) = (self.commands.total(), self.commands.of(lane));
+    pub(super) fn has_capacity(
+        &self,
+        lane: Lane,
+        operation: &Operation,
+        queues: &QueueLimits,
+    ) -> bool {
+        let (total, own) = (self.commands.total(), self.commands.count_in(lane));
         // This server's own commands are never refused, so they count only against their own lane.
-        let has_slot = has_room((total - self.orders).max(own), own, queues.commands);
+        let has_slot = has_capacity((total - self.orders).max(own), own, queues.commands);
         // Also without a time to wait, since the retry of a claim joins its ticket.
         let may_wait = matches!(operation, Operation::Acquire(_) | Operation::Convert(_));
-        has_slot && (!may_wait || self.waiters.has_room(lane, queues.waiters))
+        has_slot && (!may_wait || self.waiters.has_capacity(lane, queues.waiters))
     }
 }

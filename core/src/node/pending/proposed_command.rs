@@ -42,7 +42,7 @@ pub(in crate::node) struct ReplyTo {
 
 /// Whether a claim's locks are offered to a client that is not connected, because it was told to
 /// ask again. A session needs no offer: its claim becomes a grant.
-pub(in crate::node) const fn comes_back(client: RetryIdentity, returns: bool) -> bool {
+pub(in crate::node) const fn is_client_returning(client: RetryIdentity, returns: bool) -> bool {
     returns && matches!(client, RetryIdentity::Key(_))
 }
 
@@ -81,7 +81,7 @@ impl ProposedCommand {
     /// Whether to propose the command again. Once its caller has disconnected, it is not proposed
     /// again, but an earlier proposal may still be decided. A command without an end of validity is
     /// always repeated, because nothing else makes certain that it is over.
-    pub(super) fn is_wanted(&self) -> bool {
+    pub(super) fn needs_retry(&self) -> bool {
         let ReplyTo { tag, returns, .. } = self.caller;
         tag.is_some() || returns || !self.caller.is_request || self.until == ClusterTime::MAX
     }

@@ -27,25 +27,27 @@ pub(in crate::node) enum RestartCleanup {
 
 impl Node {
     /// Sends the first command of this start, once there is a leader.
-    fn greet(&mut self) {
+    fn propose_first_command(&mut self) {
         if self.boot <= Boot::FIRST {
             return; // there was no earlier start
         }
         // A server without locks has no callers, and would get no answer.
-        let has_locks = self.machine.form() == StateScope::Full;
+        let has_locks = self.machine.scope() == StateScope::Full;
         let can =
             has_locks && self.replica.leader().is_some() && self.machine.level() >= Level::IN_TIME;
         if can && matches!(self.earlier, RestartCleanup::New) {
             self.earlier = RestartCleanup::Greeted;
-            self.leave((ZoneId::default(), TicketId::default()), 0, false);
+            self.propose_callers_left((ZoneId::default(), TicketId::default()), 0, false);
         }
     }
 
-    /// A command of this server was applied.
-    pub(in crate::node) fn hear_own(&mut self, command_id: CommandId) {
+    pub(in crate::node) fn on_local_command_applied(&mut self, command_id: CommandId) {
         let is_mine = (command_id.node, command_id.boot) == (self.config.me(), self.boot);
         if is_mine && matches!(self.earlier, RestartCleanup::Greeted) {
-            let known = self.machine.callers_at(command_id.node).into_iter();
+            let known = self
+                .machine
+                .tickets_with_caller_at(command_id.node)
+                .into_iter();
             let earlier = known.filter(|(_, _, last)| last.boot < command_id.boot);
             self.earlier =
                 RestartCleanup::Known(earlier.map(|(zone, ticket, _)| (zone, ticket)).collect());
@@ -53,22 +55,22 @@ impl Node {
     }
 
     /// Gives up queue entries of an earlier start's callers, a few at a time.
-    pub(in crate::node) fn leave_earlier(&mut self) {
-        self.greet();
-        while self.pending.commands() < OPEN_MAX
+    pub(in crate::node) fn abandon_pre_restart_tickets(&mut self) {
+        self.propose_first_command();
+        while self.pending.command_count() < OPEN_MAX
             && let RestartCleanup::Known(places) = &mut self.earlier
             && let Some((zone, ticket)) = places.pop()
         {
-            self.leave((zone, ticket), 0, false);
+            self.propose_callers_left((zone, ticket), 0, false);
         }
     }
 
     /// Gives up claims that have no caller, after a snapshot replaced entries that this server
     /// never read. Their callers disconnected, or were told that the outcome is unknown.
-    pub(in crate::node) fn leave_skipped(&mut self) {
-        for (zone, ticket, command_id) in self.machine.callers_at(self.config.me()) {
+    pub(in crate::node) fn abandon_skipped_tickets(&mut self) {
+        for (zone, ticket, command_id) in self.machine.tickets_with_caller_at(self.config.me()) {
             if command_id.boot == self.boot && self.pending.zone_of_waiter(ticket).is_none() {
-                self.report_abandoned(AbandonedTicket {
+                self.queue_abandoned_report(AbandonedTicket {
                     zone,
                     ticket,
                     last: command_id.seq,
@@ -79,7 +81,7 @@ impl Node {
     }
 
     /// Tells the log that the callers of a ticket have left this server, up to the request `last`.
-    pub(in crate::node) fn leave(
+    pub(in crate::node) fn propose_callers_left(
         &mut self,
         (zone, ticket): (ZoneId, TicketId),
         last: u64,
@@ -90,6 +92,6 @@ impl Node {
             last,
             returns,
         };
-        self.order(zone, left);
+        self.propose_internal(zone, left);
     }
 }

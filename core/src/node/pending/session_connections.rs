@@ -56,7 +56,7 @@ impl AttachedSessions {
 
     /// Removes some sessions of a connection that have ended. A connection that carries the
     /// keep-alives of many clients, as over HTTP, may never close.
-    fn sweep(&mut self, conn: u64, is_over: impl Fn(&SessionKey) -> bool) {
+    fn remove_ended_sessions(&mut self, conn: u64, is_over: impl Fn(&SessionKey) -> bool) {
         let Some(all) = self.conns.get(&conn) else {
             return;
         };
@@ -66,12 +66,12 @@ impl AttachedSessions {
             self.swept = next.last().copied().unwrap_or_default();
         }
         for whose in next.into_iter().filter(is_over) {
-            self.forget(whose);
+            self.remove_session(whose);
         }
     }
 
     /// Removes a session that ended, or that no longer depends on a connection.
-    fn forget(&mut self, whose: SessionKey) {
+    fn remove_session(&mut self, whose: SessionKey) {
         for conn in self.sessions.remove(&whose).unwrap_or_default() {
             if let Some(others) = self.conns.get_mut(&conn) {
                 others.remove(&whose);
@@ -83,8 +83,7 @@ impl AttachedSessions {
     }
 }
 
-/// The session that an answer keeps alive.
-const fn kept_alive(answer: &Answer) -> Option<SessionId> {
+const fn kept_alive_session(answer: &Answer) -> Option<SessionId> {
     let (Answer::SessionOpened { session, .. } | Answer::KeptAlive { session, .. }) = answer else {
         return None;
     };
@@ -94,34 +93,39 @@ const fn kept_alive(answer: &Answer) -> Option<SessionId> {
 impl Node {
     /// Updates the connections of a session after an answer: a session that depends on connections
     /// now has that of its caller.
-    pub(in crate::node) fn attach(&mut self, zone: ZoneId, tag: Tag, answer: &Answer) {
+    pub(in crate::node) fn attach_session(&mut self, zone: ZoneId, tag: Tag, answer: &Answer) {
         if let Answer::SessionClosed { session } = answer {
-            return self.attached.forget((zone, *session));
+            return self.attached.remove_session((zone, *session));
         }
         if let Answer::Refused(Refusal::SessionGone | Refusal::SessionKilled) = answer {
             let machine = &self.machine;
             let is_over = |(zone, session): &SessionKey| !machine.has_session(*zone, *session);
-            return self.attached.sweep(tag.conn, is_over);
+            return self.attached.remove_ended_sessions(tag.conn, is_over);
         }
-        let Some(session) = kept_alive(answer) else {
+        let Some(session) = kept_alive_session(answer) else {
             return;
         };
-        if self.machine.lives_connected(zone, session) {
+        if self.machine.is_connection_bound(zone, session) {
             self.attached.add((zone, session), tag.conn);
         } else {
-            self.attached.forget((zone, session));
+            self.attached.remove_session((zone, session));
         }
     }
 
     /// Counts the connection of a keep-alive before the log has the keep-alive. Otherwise a message
     /// that an earlier connection was lost could reach the log later, and end the session.
-    pub(in crate::node) fn attach_early(&mut self, zone: ZoneId, tag: Tag, ask: &ClientRequest) {
+    pub(in crate::node) fn attach_session_early(
+        &mut self,
+        zone: ZoneId,
+        tag: Tag,
+        ask: &ClientRequest,
+    ) {
         let ClientRequest::KeepAlive { session } = ask else {
             return;
         };
         // A session that this server does not know yet may depend on this connection, too.
         let is_unknown = !self.machine.has_session(zone, *session);
-        if is_unknown || self.machine.lives_connected(zone, *session) {
+        if is_unknown || self.machine.is_connection_bound(zone, *session) {
             self.attached.add((zone, *session), tag.conn);
         }
     }
@@ -133,7 +137,7 @@ impl Node {
 
     /// A connection closed. Sessions that have no other connection to this server now last only for
     /// their grace period.
-    pub(in crate::node) fn closed(&mut self, conn: u64) {
+    pub(in crate::node) fn on_connection_closed(&mut self, conn: u64) {
         self.on_congestion(conn, false);
         let closed = self.attached.conns.remove_entry(&conn);
         self.attached.closed.extend(closed);
@@ -144,7 +148,7 @@ impl Node {
     fn detach_closed(&mut self, most: usize) {
         for _ in 0..most {
             if let Some((zone, session)) = self.attached.remove_closed() {
-                self.report_detached(zone, session);
+                self.queue_detached_report(zone, session);
             } else if self.attached.closed.is_empty() {
                 break;
             }
@@ -163,10 +167,10 @@ impl Node {
 
     /// Reports a session whose connection closed before its keep-alive was applied.
     pub(in crate::node) fn detach_if_gone(&mut self, zone: ZoneId, answer: &Answer) {
-        if let Some(session) = kept_alive(answer)
+        if let Some(session) = kept_alive_session(answer)
             && !self.is_attached(zone, session)
         {
-            self.report_detached(zone, session);
+            self.queue_detached_report(zone, session);
         }
     }
 }

@@ -1,7 +1,7 @@
 //! Finds the command for whose answer a caller waits. Tags are chosen by this server, and the index is
 //! never iterated, so its hash needs no seed.
 
-use crate::base::hash::hash64_after;
+use crate::base::hash::hash64_seeded;
 use crate::base::ids::Tag;
 use hashbrown::HashTable;
 
@@ -10,7 +10,7 @@ use hashbrown::HashTable;
 pub(super) struct TagIndex(HashTable<(Tag, u64)>);
 
 fn hash(tag: Tag) -> u64 {
-    hash64_after(tag.conn, &tag.request.to_le_bytes())
+    hash64_seeded(tag.conn, &tag.request.to_le_bytes())
 }
 
 impl TagIndex {

@@ -34,17 +34,17 @@ pub(in crate::node) struct AbandonedTicket {
 impl PendingCommands {
     /// Notes that the rights of all callers that wait for a ticket must be checked again. A pass that has
     /// begun goes on first, or many changes would keep it from the last callers.
-    pub(in crate::node) fn mark_unchecked(&mut self) {
+    pub(in crate::node) fn mark_rights_unchecked(&mut self) {
         self.checks_again = self.unchecked.is_some();
         self.unchecked.get_or_insert(Unbounded);
     }
 
-    pub(in crate::node) const fn has_unchecked(&self) -> bool {
+    pub(in crate::node) const fn has_unchecked_waiters(&self) -> bool {
         self.unchecked.is_some()
     }
 
     /// Takes at most so many of those callers.
-    pub(in crate::node) fn take_unchecked(&mut self, most: usize) -> Vec<(Tag, TicketId)> {
+    pub(in crate::node) fn take_unchecked_waiters(&mut self, most: usize) -> Vec<(Tag, TicketId)> {
         let from = self.unchecked.take().into_iter();
         let all = from.flat_map(|from| self.tickets_by_tag.range((from, Unbounded)));
         let taken: Vec<_> = all.take(most).map(|(tag, id)| (*tag, *id)).collect();
@@ -57,7 +57,7 @@ impl PendingCommands {
     }
 
     /// The identity of a caller that waits for a ticket.
-    pub(in crate::node) fn caller(
+    pub(in crate::node) fn waiter_identity(
         &self,
         ticket: TicketId,
         tag: Tag,
@@ -72,7 +72,7 @@ impl PendingCommands {
     }
 
     /// The callers of a ticket, without those that have asked to leave.
-    pub(in crate::node) fn staying(&self, ticket: TicketId) -> Vec<Tag> {
+    pub(in crate::node) fn remaining_waiters(&self, ticket: TicketId) -> Vec<Tag> {
         let waiters = self.tickets.get(&ticket);
         let tags = waiters
             .into_iter()
@@ -93,7 +93,7 @@ impl PendingCommands {
     }
 
     /// Whether the callers of this ticket convert a grant.
-    pub(in crate::node) fn converts(&self, ticket: TicketId) -> bool {
+    pub(in crate::node) fn is_conversion(&self, ticket: TicketId) -> bool {
         let waiters = self.tickets.get(&ticket);
         waiters.is_some_and(|waiters| waiters.converts)
     }

@@ -2,14 +2,14 @@
 
 use super::backlog::ReadyQuery;
 use crate::base::ids::ZoneId;
-use crate::base::limits::PACE_LOOKS_MAX;
+use crate::base::limits::PACE_EVENTS_MAX;
 use crate::base::time::ClusterTime;
 use crate::config::{Identity, PermittedLocks};
 use crate::machine::ReadBudget;
 use crate::node::Node;
 use crate::node::input::{Query, Verify};
 use crate::node::output::{Failure, Reply};
-use crate::node::rights::{leave_out, leave_out_others};
+use crate::node::rights::{redact_lock_view, redact_refusal};
 use crate::protocol::answer::Refusal;
 use crate::protocol::command::{Command, Operation};
 use crate::query::{self, DryRun, QueryProgress, QueryReader, SessionContents};
@@ -30,14 +30,14 @@ impl Node {
         ready: &mut ReadyQuery,
         budget: &mut ReadBudget,
     ) -> Poll<Reply> {
-        budget.count(SLICE_WORK);
+        budget.charge(SLICE_WORK);
         let (identity, zone) = (&ready.by.0, ready.by.1);
-        let sight = match self.sight_for_query((identity, zone), &ready.query) {
+        let sight = match self.visible_locks_for_query((identity, zone), &ready.query) {
             Ok(sight) => sight,
             Err(why) => return Poll::Ready(Reply::Failed(why)),
         };
         // The reader may have lost the right to see what the search has found.
-        let change = self.machine.shared().mark().change;
+        let change = self.machine.shared_config().version().change;
         ready.progress.take_if(|(under, _)| *under != change);
         let (_, progress) = ready
             .progress
@@ -62,59 +62,59 @@ impl Node {
         let (slot, stamp) = (self.machine.applied(), reader.now);
         Poll::Ready(match query {
             Query::Config => self.config_reply(stamp, budget),
-            Query::Snapshot => self.backup(),
+            Query::Snapshot => self.backup_reply(),
             Query::Inspect { key } => {
-                let mut view = ready!(reader.lock(key, progress, budget));
-                budget.count_row(query::len_of_lock(&view));
-                leave_out(&mut view, sight);
+                let mut view = ready!(reader.poll_lock(key, progress, budget));
+                budget.charge_row(query::lock_text_bytes(&view));
+                redact_lock_view(&mut view, sight);
                 Reply::Lock { view, slot, stamp }
             }
             Query::Verify(verify) => {
-                budget.count_row(verify.key.as_bytes().len());
-                self.verify((zone, sight), verify, stamp)
+                budget.charge_row(verify.key.as_bytes().len());
+                self.verify_reply((zone, sight), verify, stamp)
             }
             Query::Position { ticket } => {
-                budget.count(PACE_LOOKS_MAX / 4);
+                budget.charge(PACE_EVENTS_MAX / 4);
                 let place = self.machine.position_view(zone, *ticket, stamp);
-                let place = place.filter(|_| !self.hides((identity, zone), *ticket));
+                let place = place.filter(|_| !self.is_ticket_hidden((identity, zone), *ticket));
                 Reply::Position { place, slot, stamp }
             }
             Query::Explain(command) => {
                 ready!(self.dry_run_reply(command, reader, progress, budget))
             }
             Query::Sessions(query) => {
-                let page = ready!(reader.sessions(query, progress, budget));
+                let page = ready!(reader.poll_sessions(query, progress, budget));
                 Reply::Sessions { page, slot }
             }
             Query::SessionContents { session, after } => {
                 let contents =
-                    ready!(reader.session_contents((*session, *after), progress, budget));
+                    ready!(reader.poll_session_contents((*session, *after), progress, budget));
                 self.contents_reply(contents, budget)
             }
             Query::Waiting(query) => {
-                let page = ready!(reader.waiting(query, progress, budget));
+                let page = ready!(reader.poll_waiting_claims(query, progress, budget));
                 Reply::Waiting { page, slot }
             }
             Query::Limits(query) => {
-                let page = ready!(reader.limits(query, progress, budget));
+                let page = ready!(reader.poll_limits(query, progress, budget));
                 Reply::Limits { page, slot, stamp }
             }
             Query::Items(query) => {
-                let page = ready!(reader.items(query, progress, budget));
+                let page = ready!(reader.poll_items(query, progress, budget));
                 Reply::Items { page, slot, stamp }
             }
             Query::Queues(paging) => {
-                let page = ready!(reader.queues(paging, progress, budget));
+                let page = ready!(reader.poll_queues(paging, progress, budget));
                 Reply::Queues { page, slot, stamp }
             }
             Query::Events(query) => {
-                let page = ready!(reader.events(query, progress, budget));
+                let page = ready!(reader.poll_events(query, progress, budget));
                 Reply::Events { page, slot, stamp }
             }
             Query::List(listing) => {
-                let mut page = ready!(reader.locks(listing, progress, budget));
+                let mut page = ready!(reader.poll_locks(listing, progress, budget));
                 for view in &mut page.locks {
-                    leave_out(view, sight);
+                    redact_lock_view(view, sight);
                 }
                 Reply::Locks { page, slot, stamp }
             }
@@ -122,12 +122,12 @@ impl Node {
     }
 
     fn config_reply(&self, stamp: ClusterTime, budget: &mut ReadBudget) -> Reply {
-        budget.count(CONFIG_WORK);
+        budget.charge(CONFIG_WORK);
         Reply::Config {
-            shared: self.machine.shared().clone(),
+            shared: self.machine.shared_config().clone(),
             slot: self.machine.applied(),
             stamp,
-            used: self.machine.used(),
+            used: self.machine.zone_usage(),
         }
     }
 
@@ -137,27 +137,30 @@ impl Node {
         budget: &mut ReadBudget,
     ) -> Reply {
         let grants = contents.iter().flat_map(|of| &of.grants);
-        let grants = grants.inspect(|_| budget.count(TOKEN_WORK));
+        let grants = grants.inspect(|_| budget.charge(TOKEN_WORK));
         Reply::SessionContents {
-            tokens: grants.map(|grant| self.proofs.of_grant(grant)).collect(),
+            tokens: grants.map(|grant| self.proofs.grant_token(grant)).collect(),
             contents,
             slot: self.machine.applied(),
         }
     }
 
-    fn verify(
+    fn verify_reply(
         &self,
         (zone, sight): (ZoneId, &PermittedLocks<'_>),
         verify: &Verify,
         stamp: ClusterTime,
     ) -> Reply {
         let (key, fence) = (&verify.key, verify.fence);
-        if !self.proofs.is_token_right(&self.machine, zone, verify) {
+        if !self
+            .proofs
+            .is_shown_token_valid(&self.machine, zone, verify)
+        {
             return Reply::Failed(Failure::BadProof);
         }
         let mut verdict = query::verify(&self.machine, zone, key, fence, stamp);
         if let Some(held) = &mut verdict.held {
-            held.others.retain(|key| sight.has(key.as_bytes()));
+            held.others.retain(|key| sight.contains(key.as_bytes()));
         }
         Reply::Verdict {
             verdict,
@@ -174,11 +177,11 @@ impl Node {
         budget: &mut ReadBudget,
     ) -> Poll<Reply> {
         if matches!(command.operation, Operation::Configure(_)) {
-            budget.count(CONFIG_WORK);
+            budget.charge(CONFIG_WORK);
         }
-        let mut outcome = ready!(reader.dry_run(command, progress, budget));
+        let mut outcome = ready!(reader.poll_dry_run(command, progress, budget));
         if let DryRun::Fail(refusal) = &mut outcome {
-            leave_out_others(refusal, reader.sight);
+            redact_refusal(refusal, reader.sight);
         }
         Poll::Ready(Reply::DryRun {
             outcome,

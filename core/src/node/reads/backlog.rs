@@ -30,7 +30,7 @@ impl QueryLane {
     pub(super) const ALL: [Self; 3] = [Self::Single, Self::Page, Self::Scan];
 
     /// The lane in which a query begins.
-    pub(super) fn of(query: &Query, zone: ZoneId, machine: &Machine) -> Self {
+    pub(super) fn for_query(query: &Query, zone: ZoneId, machine: &Machine) -> Self {
         let is_short = if let Query::Events(EventQuery {
             of: Scope::Lock(_),
             after,
@@ -38,7 +38,7 @@ impl QueryLane {
         }) = query
         {
             machine.history(zone).is_none_or(|history| {
-                let mut events = history.after(after.unwrap_or_default());
+                let mut events = history.events_after(after.unwrap_or_default());
                 events.nth(RECENT_EVENTS).is_none()
             })
         } else {
@@ -61,7 +61,7 @@ pub(super) struct ReadyQuery {
 }
 
 impl ReadyQuery {
-    const fn place(&self, tag: Tag) -> QueryPosition {
+    const fn queue_position(&self, tag: Tag) -> QueryPosition {
         QueryPosition {
             caller: (tag.conn, self.by.0.principal),
             zone: self.by.1,
@@ -77,12 +77,12 @@ struct LaneState {
     work: usize,
     /// That work when this round began.
     work_before: usize,
-    /// Whether its budget has left queries over. It gets the next one from [`QueryBacklog::resume`].
+    /// Whether its budget has left queries over. It gets the next one from [`QueryBacklog::resume_lanes`].
     is_resting: bool,
 }
 
 impl LaneState {
-    const fn has_spent(&self, budget: usize) -> bool {
+    const fn has_spent_budget(&self, budget: usize) -> bool {
         self.work.wrapping_sub(self.work_before) >= budget
     }
 }
@@ -147,19 +147,19 @@ impl QueryBacklog {
     fn insert(&mut self, tag: Tag, lane: QueryLane, query: Box<ReadyQuery>) {
         let is_congested = self.congested.contains(&tag.conn);
         let turns = &mut self.lane_mut(lane).turns;
-        turns.insert(query.place(tag), tag, is_congested);
+        turns.insert(query.queue_position(tag), tag, is_congested);
         self.queries.insert(tag, (lane, query));
-        self.recount(tag.conn, |count| count + 1);
+        self.update_connection_count(tag.conn, |count| count + 1);
     }
 
     pub(super) fn remove(&mut self, tag: Tag) -> Option<Box<ReadyQuery>> {
         let (lane, query) = self.queries.remove(&tag)?;
-        self.lane_mut(lane).turns.remove(query.place(tag));
-        self.recount(tag.conn, |count| count - 1);
+        self.lane_mut(lane).turns.remove(query.queue_position(tag));
+        self.update_connection_count(tag.conn, |count| count - 1);
         Some(query)
     }
 
-    fn recount(&mut self, conn: u64, change: fn(usize) -> usize) {
+    fn update_connection_count(&mut self, conn: u64, change: fn(usize) -> usize) {
         let old = self.counts.remove(&conn).unwrap_or_default();
         self.by_count.remove(&(old, conn));
         if change(old) > 0 {
@@ -185,10 +185,10 @@ impl QueryBacklog {
         budget: usize,
     ) -> Option<(Tag, Box<ReadyQuery>)> {
         let state = self.lane_mut(lane);
-        if state.is_resting || state.has_spent(budget) {
+        if state.is_resting || state.has_spent_budget(budget) {
             return None;
         }
-        let tag = state.turns.advance()?;
+        let tag = state.turns.next_query()?;
         Some((tag, self.remove(tag)?))
     }
 
@@ -202,7 +202,7 @@ impl QueryBacklog {
         let state = self.lane_mut(lane);
         state.work = state.work.wrapping_add(work);
         if lane != QueryLane::Scan || unfinished.is_none() {
-            state.turns.pass();
+            state.turns.rotate_caller();
         }
         if let Some((tag, mut query)) = unfinished {
             query.progress = query.progress.take().filter(|_| lane == QueryLane::Scan);
@@ -211,7 +211,7 @@ impl QueryBacklog {
     }
 
     /// Ends the rest of all lanes.
-    pub(super) fn resume(&mut self) {
+    pub(super) fn resume_lanes(&mut self) {
         for lane in &mut self.lanes {
             lane.is_resting = false;
         }
@@ -219,7 +219,8 @@ impl QueryBacklog {
 
     pub(super) fn end_round(&mut self, budget: usize) {
         for lane in &mut self.lanes {
-            lane.is_resting = (lane.is_resting || lane.has_spent(budget)) && lane.turns.has_ready();
+            lane.is_resting =
+                (lane.is_resting || lane.has_spent_budget(budget)) && lane.turns.has_ready();
             lane.work_before = lane.work;
         }
     }

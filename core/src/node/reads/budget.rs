@@ -18,7 +18,7 @@ use core::task::Poll;
 
 impl Node {
     /// Answers `query` from this server's state, at the slot that it has applied or a later one.
-    pub(in crate::node) fn reply_to(
+    pub(in crate::node) fn serve_query(
         &mut self,
         tag: Tag,
         by: (&Identity, ZoneId),
@@ -28,15 +28,15 @@ impl Node {
         if matches!(query, Query::Snapshot) && self.await_snapshot(tag) {
             return;
         }
-        let lane = QueryLane::of(&query, by.1, &self.machine);
+        let lane = QueryLane::for_query(&query, by.1, &self.machine);
         let by = (by.0.clone(), by.1);
         self.reads.backlog.add(tag, lane, by, query, stamp);
         self.serve_backlog();
         // A watcher has its own place, also while its events are searched.
         let most = self.limits.queues.reads + self.watches.len();
         if let Some(tag) = self.reads.backlog.remove_excess(most) {
-            self.watches.gone(tag);
-            self.fail(tag, Failure::Busy);
+            self.watches.remove(tag);
+            self.reply_failure(tag, Failure::Busy);
         }
     }
 
@@ -50,12 +50,12 @@ impl Node {
     pub(in crate::node) fn on_congestion(&mut self, conn: u64, is_congested: bool) {
         self.reads.backlog.set_congested(conn, is_congested);
         if !is_congested {
-            self.plan_backlog();
+            self.schedule_backlog();
         }
     }
 
     /// Gives the next round its budget.
-    pub(in crate::node) fn end_round(&mut self) {
+    pub(in crate::node) fn end_read_round(&mut self) {
         self.reads.backlog.end_round(self.limits.queues.read_work);
         self.watches.end_round();
     }
@@ -63,12 +63,12 @@ impl Node {
     pub(super) fn tick_backlog(&mut self) {
         let now = self.now;
         if self.reads.resume_at.take_if(|at| *at <= now).is_some() {
-            self.reads.backlog.resume();
+            self.reads.backlog.resume_lanes();
             self.serve_backlog();
         }
     }
 
-    fn plan_backlog(&mut self) {
+    fn schedule_backlog(&mut self) {
         if self.reads.backlog.has_ready() {
             self.reads
                 .resume_at
@@ -82,7 +82,7 @@ impl Node {
             while let Some((tag, mut ready)) = self.reads.backlog.begin_turn(lane, most) {
                 let mut budget = ReadBudget::new(most);
                 let slice = || self.resume_query(&mut ready, &mut budget);
-                let (result, visits) = self.machine.count_visits(slice);
+                let (result, visits) = self.machine.measure_visits(slice);
                 self.reads.work += u64::try_from(budget.spent()).unwrap_or_default();
                 let unfinished = match result {
                     Poll::Ready(reply) => {
@@ -95,16 +95,16 @@ impl Node {
                 self.reads.backlog.end_turn(lane, work, unfinished);
             }
         }
-        self.plan_backlog();
+        self.schedule_backlog();
     }
 
     fn finish_query(&mut self, tag: Tag, ready: ReadyQuery, reply: Reply) {
-        if self.watches.has(tag) {
+        if self.watches.contains(tag) {
             return self.on_events_searched(tag, reply);
         }
         if let (Query::Verify(verify), Reply::Failed(Failure::BadProof)) = (ready.query, &reply) {
             let (key, fence) = (verify.key, verify.fence);
-            self.note_wrong(ready.by.1, BadProofTarget::Grant { key, fence });
+            self.report_bad_proof(ready.by.1, BadProofTarget::Grant { key, fence });
         }
         self.reply(tag, reply);
     }

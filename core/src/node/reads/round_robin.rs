@@ -46,12 +46,12 @@ impl QueryScheduler {
 
     pub(super) fn remove(&mut self, place: QueryPosition) {
         self.queued.remove(&place);
-        if self.first_of(place.zone, place.caller).is_none() {
+        if self.first_query_of(place.zone, place.caller).is_none() {
             self.ready.remove(&(place.zone, place.caller));
         }
     }
 
-    fn first_of(&self, zone: ZoneId, caller: Caller) -> Option<Tag> {
+    fn first_query_of(&self, zone: ZoneId, caller: Caller) -> Option<Tag> {
         let place = |arrival| QueryPosition {
             caller,
             zone,
@@ -61,8 +61,8 @@ impl QueryScheduler {
         Some(*tag)
     }
 
-    /// The query of the next zone. Its caller keeps the zone's turn until [`Self::pass`].
-    pub(super) fn advance(&mut self) -> Option<Tag> {
+    /// The query of the next zone. Its caller keeps the zone's turn until [`Self::rotate_caller`].
+    pub(super) fn next_query(&mut self) -> Option<Tag> {
         let next_zone = ZoneId::new(self.last_zone.get().wrapping_add(1));
         let later = (next_zone, Caller::default())..;
         let &(zone, first) = self.ready.range(later).next().or(self.ready.first())?;
@@ -72,11 +72,11 @@ impl QueryScheduler {
         let next = next.filter(|(of, _)| *of == zone);
         let caller = next.map_or(first, |(_, caller)| *caller);
         (self.last_zone, *current) = (zone, Included(caller));
-        self.first_of(zone, caller)
+        self.first_query_of(zone, caller)
     }
 
     /// Gives the turn of the last zone to its next caller.
-    pub(super) fn pass(&mut self) {
+    pub(super) fn rotate_caller(&mut self) {
         if let Some(current) = self.current.get_mut(&self.last_zone)
             && let Included(caller) = *current
         {

@@ -25,15 +25,15 @@ fn each_try_has_twice_the_time_until_one_is_answered() {
     let mut reads = PendingReads::new(Boot::new(1));
     let mut is_asked_again = |nonce, sent, ms| {
         send(&mut reads, nonce, sent);
-        reads.take_overdue(at(ms));
+        reads.requeue_overdue(at(ms));
         reads.batches.remove(&nonce).is_none()
     };
     assert!(!is_asked_again(1, 0, 249) && is_asked_again(2, 0, 250));
     assert!(!is_asked_again(3, 250, 749) && is_asked_again(4, 250, 750));
     send(&mut reads, 5, 750);
-    reads.answered(5, (Slot::new(1), ClusterTime::ZERO), at(1_150));
+    reads.on_read_index(5, (Slot::new(1), ClusterTime::ZERO), at(1_150));
     assert_eq!(reads.patience, Duration::from_millis(800));
-    reads.answered(5, (Slot::new(1), ClusterTime::ZERO), at(751));
+    reads.on_read_index(5, (Slot::new(1), ClusterTime::ZERO), at(751));
     assert_eq!(reads.patience, FORWARD_RETRY);
 }
 
@@ -50,9 +50,9 @@ fn zones_take_turns_and_so_do_the_connections_of_a_zone() {
         turns.insert(place(request), Tag { conn, request }, false);
     }
     let order = core::iter::from_fn(|| {
-        let tag = turns.advance()?;
+        let tag = turns.next_query()?;
         turns.remove(place(tag.request));
-        turns.pass();
+        turns.rotate_caller();
         Some(tag.request)
     });
     assert_eq!(order.collect::<Vec<_>>(), [0, 5, 3, 6, 1, 4, 2]);

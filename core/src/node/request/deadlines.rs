@@ -11,7 +11,7 @@
 
 use crate::base::ids::Slot;
 use crate::base::level::Level;
-use crate::base::limits::REQUEST_PATIENCE;
+use crate::base::limits::REQUEST_TIMEOUT;
 use crate::base::time::{ClusterTime, HostTime};
 use crate::node::Node;
 use crate::node::input::{ClientRequest, Request};
@@ -22,7 +22,7 @@ use core::time::Duration;
 /// The time of an entry is known to within this much, rounded down.
 const RESOLUTION: Duration = Duration::from_millis(100);
 /// If the last entry is older than this, its index would leave a retry too little time.
-const RECENT: Duration = Duration::from_secs(5);
+const RECENT_ENTRY_AGE_MAX: Duration = Duration::from_secs(5);
 
 /// The times of recently applied entries: about `REQUEST_PATIENCE / RESOLUTION` of them.
 #[derive(Debug, Default)]
@@ -36,7 +36,7 @@ impl EntryTimes {
             return;
         }
         self.0.push_back((slot, stamp));
-        let is_recent = |(_, time): &(Slot, ClusterTime)| stamp.since(*time) <= REQUEST_PATIENCE;
+        let is_recent = |(_, time): &(Slot, ClusterTime)| stamp.since(*time) <= REQUEST_TIMEOUT;
         self.0.retain(is_recent);
     }
 
@@ -75,23 +75,22 @@ const fn needs_deadline(ask: &ClientRequest) -> bool {
 }
 
 impl Node {
-    /// When this server received the request.
-    pub(in crate::node) fn arrival(&self, request: &Request) -> HostTime {
+    pub(in crate::node) fn arrival_time(&self, request: &Request) -> HostTime {
         let arrived = request.timing.arrived;
         arrived.map_or(self.now, |arrived| arrived.min(self.now))
     }
 
     /// Refuses a change that has waited at this server for so long that its client has given up.
     pub(in crate::node) fn check_arrival(&self, request: &Request) -> Result<(), Failure> {
-        let waited = self.now.since(self.arrival(request));
-        if waited >= REQUEST_PATIENCE && !request.ask.is_read() {
+        let waited = self.now.since(self.arrival_time(request));
+        if waited >= REQUEST_TIMEOUT && !request.ask.is_read() {
             return Err(Failure::Stalled);
         }
         Ok(())
     }
 
     /// The deadline of a request. The log of the first level has none.
-    pub(in crate::node) fn deadline(&self, request: &Request) -> Deadline {
+    pub(in crate::node) fn request_deadline(&self, request: &Request) -> Deadline {
         let applies = needs_deadline(&request.ask) && self.machine.level() >= Level::IN_TIME;
         let Some(slot) = request.timing.sent_after.filter(|_| applies) else {
             return Deadline::NONE;
@@ -101,7 +100,7 @@ impl Node {
         } else {
             self.entry_times.at_or_before(slot)
         };
-        let end = sent.map(|sent| sent.plus(REQUEST_PATIENCE));
+        let end = sent.map(|sent| sent.plus(REQUEST_TIMEOUT));
         let end = end.filter(|end| *end >= self.agreed_time());
         end.map_or(Deadline::MISSED, Deadline)
     }
@@ -109,11 +108,10 @@ impl Node {
     /// Whether the last applied entry is so recent that a retry with its index is in time. If not,
     /// a late request is proposed all the same: the entry that refuses it has a new time.
     pub(in crate::node) fn has_recent_entry(&self) -> bool {
-        self.agreed_time().since(self.machine.stamp()) < RECENT
+        self.agreed_time().since(self.machine.stamp()) < RECENT_ENTRY_AGE_MAX
     }
 
-    /// The answer to a request that has missed its deadline.
-    pub(in crate::node) const fn late(&self) -> Failure {
+    pub(in crate::node) const fn late_failure(&self) -> Failure {
         let slot = self.machine.applied();
         Failure::Late { slot }
     }

@@ -2,7 +2,7 @@
 //! reaches no leader, or its disk takes none of the leader's entries. It then ends all open requests
 //! and refuses new ones, so that the clients go to another server.
 
-use crate::base::limits::{DISMISSALS_MAX, LEADER_PATIENCE};
+use crate::base::limits::{DISMISSALS_MAX, LEADERLESS_TIMEOUT};
 use crate::base::time::HostTime;
 use crate::node::Node;
 use crate::node::output::{Failure, Reply};
@@ -18,8 +18,8 @@ pub(in crate::node) struct LeaderStatus {
 
 impl Node {
     /// Records since when no leader serves this server, and ends open requests if that is long ago.
-    pub(in crate::node) fn tick_leader(&mut self) {
-        if self.replica.is_served() {
+    pub(in crate::node) fn tick_leader_status(&mut self) {
+        if self.replica.is_served_by_leader() {
             (self.led.lost_at, self.led.once) = (None, true);
         } else {
             self.led.lost_at = self.led.lost_at.or(Some(self.now));
@@ -31,7 +31,7 @@ impl Node {
 
     /// At once, while callers are left to be dismissed.
     pub(in crate::node) fn dismissal_wake_at(&self) -> Option<HostTime> {
-        let has_callers = self.pending.waiters() > 0 || self.watches.len() > 0;
+        let has_callers = self.pending.waiter_count() > 0 || self.watches.len() > 0;
         (has_callers && self.lacks_leader()).then_some(self.now)
     }
 
@@ -43,25 +43,25 @@ impl Node {
         }
         self.fail_backups(&Failure::NoQuorum);
         for tag in self.pending.first_waiters(DISMISSALS_MAX) {
-            if let Some(abandoned) = self.pending.gone(tag, false) {
-                self.report_abandoned(abandoned);
+            if let Some(abandoned) = self.pending.on_caller_disconnected(tag, false) {
+                self.queue_abandoned_report(abandoned);
             }
-            self.fail(tag, Failure::CutOff);
+            self.reply_failure(tag, Failure::CutOff);
         }
-        for tag in self.watches.first(DISMISSALS_MAX) {
+        for tag in self.watches.first_tags(DISMISSALS_MAX) {
             self.end_watch(tag, Reply::Failed(Failure::NoQuorum));
         }
     }
 
     /// Whether this server knows a leader, or knew one a moment ago, before an election.
-    pub(in crate::node) fn was_led_lately(&self) -> bool {
+    pub(in crate::node) fn had_leader_recently(&self) -> bool {
         self.replica.leader().is_some() || self.led.once && !self.lacks_leader()
     }
 
     /// Whether no leader has served this server for so long that requests have no chance.
     pub(in crate::node) fn lacks_leader(&self) -> bool {
-        let is_over = |since| self.now.since(since) >= LEADER_PATIENCE;
-        self.led.lost_at.is_some_and(is_over) && !self.replica.is_served()
+        let is_over = |since| self.now.since(since) >= LEADERLESS_TIMEOUT;
+        self.led.lost_at.is_some_and(is_over) && !self.replica.is_served_by_leader()
     }
 
     /// Refuses a request that needs a leader, if there has been none for a long time.

@@ -43,7 +43,7 @@ impl Secrets {
 
     /// Adds a second key, whose tokens are accepted too.
     #[must_use]
-    pub const fn accepting(self, second: SecondKeyRole, token_key: [u8; 32]) -> Self {
+    pub const fn with_second_key(self, second: SecondKeyRole, token_key: [u8; 32]) -> Self {
         Self {
             other: Some((second, token_key)),
             ..self
@@ -51,7 +51,7 @@ impl Secrets {
     }
 
     /// The role of the second key, if there is one.
-    pub fn second(&self) -> Option<SecondKeyRole> {
+    pub fn second_key_role(&self) -> Option<SecondKeyRole> {
         self.other.map(|(second, _)| second)
     }
 
@@ -61,7 +61,7 @@ impl Secrets {
     }
 
     /// The secrets of each key alone. The first is the key from which new tokens are computed.
-    pub fn each(&self) -> impl Iterator<Item = Self> {
+    pub fn per_key(&self) -> impl Iterator<Item = Self> {
         core::iter::once(self.token_key)
             .chain(self.other.map(|(_, token_key)| token_key))
             .map(Self::new)
@@ -69,7 +69,7 @@ impl Secrets {
 
     /// The key that signs receipts of grants. All servers have the same one.
     pub fn receipt_key(&self) -> PrivateKey {
-        let mac = begun(&keyed_by(self.token_key), b"tenure/receipt/1");
+        let mac = mac_with_domain(&keyed_mac(self.token_key), b"tenure/receipt/1");
         PrivateKey::new(mac.finalize().into_bytes().into())
     }
 
@@ -77,7 +77,7 @@ impl Secrets {
     /// computes for itself. Not every 32 bytes are a valid key on the curve. If those of one
     /// `round` are not, the next round gives others.
     pub fn authority_key(&self, round: u8) -> [u8; 32] {
-        let mac = begun(&keyed_by(self.token_key), b"tenure/ca/1").chain_update([round]);
+        let mac = mac_with_domain(&keyed_mac(self.token_key), b"tenure/ca/1").chain_update([round]);
         mac.finalize().into_bytes().into()
     }
 }
@@ -106,17 +106,17 @@ impl TokenAuthority {
     /// Uses the token key of these secrets.
     pub fn new(secrets: &Secrets) -> Self {
         Self {
-            keyed: keyed_by(secrets.token_key),
-            other: secrets.other.map(|(_, token_key)| keyed_by(token_key)),
+            keyed: keyed_mac(secrets.token_key),
+            other: secrets.other.map(|(_, token_key)| keyed_mac(token_key)),
         }
     }
 
-    fn each(&self) -> impl Iterator<Item = &Hmac<Sha256>> {
+    fn keyed_macs(&self) -> impl Iterator<Item = &Hmac<Sha256>> {
         core::iter::once(&self.keyed).chain(&self.other)
     }
 
     /// The token of a grant.
-    pub fn of_grant(&self, grant: &Grant) -> Token {
+    pub fn grant_token(&self, grant: &Grant) -> Token {
         let mac = grant_mac(&self.keyed, grant.zone, &Proof::of(grant, Token([0; 32])));
         Token(mac.finalize().into_bytes().into())
     }
@@ -124,24 +124,26 @@ impl TokenAuthority {
     /// Whether a server of this cluster made `proof` for exactly this grant. If the token is bound
     /// to a key, that key must also have signed `act`. The signature is checked last, because it
     /// costs as much as a hundred tokens.
-    pub fn is_right(&self, zone: ZoneId, proof: &Proof, act: SignedAction<'_>) -> bool {
+    pub fn is_valid_proof(&self, zone: ZoneId, proof: &Proof, act: SignedAction<'_>) -> bool {
         let Some(bound) = proof.bound.as_deref() else {
-            return self.is_token(zone, proof, None);
+            return self.is_valid_token(zone, proof, None);
         };
         let signed = |signature| bound.key.has_signed(act, &proof.text(), signature);
         // A client that signs all its requests may have a token that is not bound.
-        self.is_token(zone, proof, None)
-            || self.is_token(zone, proof, Some(&bound.key))
+        self.is_valid_token(zone, proof, None)
+            || self.is_valid_token(zone, proof, Some(&bound.key))
                 && bound.signature.as_ref().is_some_and(signed)
     }
 
     /// Whether the token is that of the grant, bound to `key` if there is one.
-    fn is_token(&self, zone: ZoneId, proof: &Proof, key: Option<&PublicKey>) -> bool {
-        self.each().any(|keyed| {
+    fn is_valid_token(&self, zone: ZoneId, proof: &Proof, key: Option<&PublicKey>) -> bool {
+        self.keyed_macs().any(|keyed| {
             let mac = grant_mac(keyed, zone, proof);
             match key {
                 None => mac.verify_slice(&proof.token.0).is_ok(),
-                Some(key) => Token(mac.finalize().into_bytes().into()).becomes(key, &proof.token),
+                Some(key) => {
+                    Token(mac.finalize().into_bytes().into()).matches_when_bound(key, &proof.token)
+                }
             }
         })
     }
@@ -150,12 +152,12 @@ impl TokenAuthority {
     /// when the query is answered, not before. Only the state knows the first key and the session
     /// of the claim, which a third party need not know. The token of an ended claim is not checked,
     /// since the answer is that it does not hold.
-    pub fn is_token_right(&self, machine: &Machine, zone: ZoneId, verify: &Verify) -> bool {
+    pub fn is_shown_token_valid(&self, machine: &Machine, zone: ZoneId, verify: &Verify) -> bool {
         let Some(token) = verify.token else {
             return true;
         };
         let (key, fence) = (&verify.key, verify.fence);
-        let Some((key, session)) = machine.bound_to(zone, key, fence) else {
+        let Some((key, session)) = machine.token_binding(zone, key, fence) else {
             return true;
         };
         let proof = Proof {
@@ -166,35 +168,34 @@ impl TokenAuthority {
             bound: None,
         };
         let bound = verify.bound.as_ref();
-        self.is_token(zone, &proof, None) || bound.is_some() && self.is_token(zone, &proof, bound)
+        self.is_valid_token(zone, &proof, None)
+            || bound.is_some() && self.is_valid_token(zone, &proof, bound)
     }
 
-    /// The secret of a session.
-    pub(in crate::node) fn of_session(&self, zone: ZoneId, session: SessionId) -> Token {
+    pub(in crate::node) fn session_secret(&self, zone: ZoneId, session: SessionId) -> Token {
         let mac = session_mac(&self.keyed, zone, session);
         Token(mac.finalize().into_bytes().into())
     }
 
-    /// Whether `secret` belongs to `session`.
-    pub(in crate::node) fn is_session(
+    pub(in crate::node) fn is_valid_session_secret(
         &self,
         zone: ZoneId,
         session: SessionId,
         secret: &Token,
     ) -> bool {
-        self.each().any(|keyed| {
+        self.keyed_macs().any(|keyed| {
             let mac = session_mac(keyed, zone, session);
             mac.verify_slice(&secret.0).is_ok()
         })
     }
 }
 
-fn keyed_by(token_key: [u8; 32]) -> Hmac<Sha256> {
+fn keyed_mac(token_key: [u8; 32]) -> Hmac<Sha256> {
     Hmac::new_from_slice(&token_key).expect("HMAC takes a key of any length")
 }
 
 fn grant_mac(keyed: &Hmac<Sha256>, zone: ZoneId, proof: &Proof) -> Hmac<Sha256> {
-    let mut mac = begun(keyed, b"tenure/grant/1");
+    let mut mac = mac_with_domain(keyed, b"tenure/grant/1");
     mac.update(&zone.get().to_be_bytes());
     mac.update(&lock_id(zone, &proof.key).0);
     // A session's ID is never zero, so the token of a session's grant differs from one without a
@@ -205,12 +206,12 @@ fn grant_mac(keyed: &Hmac<Sha256>, zone: ZoneId, proof: &Proof) -> Hmac<Sha256> 
 }
 
 fn session_mac(keyed: &Hmac<Sha256>, zone: ZoneId, session: SessionId) -> Hmac<Sha256> {
-    let mut mac = begun(keyed, b"tenure/session/1");
+    let mut mac = mac_with_domain(keyed, b"tenure/session/1");
     mac.update(&zone.get().to_be_bytes());
     mac.update(&session.get().to_be_bytes());
     mac
 }
 
-fn begun(keyed: &Hmac<Sha256>, domain: &[u8]) -> Hmac<Sha256> {
+fn mac_with_domain(keyed: &Hmac<Sha256>, domain: &[u8]) -> Hmac<Sha256> {
     keyed.clone().chain_update(domain)
 }

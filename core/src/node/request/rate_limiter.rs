@@ -20,23 +20,23 @@ pub(in crate::node) struct RateLimiter<K = ZoneId> {
 
 impl<K: Ord> RateLimiter<K> {
     /// Whether one more may begin at this rate per second. All of one second may come at once.
-    pub(in crate::node) fn has_room(&self, of: K, rate: NonZeroU32, now: HostTime) -> bool {
+    pub(in crate::node) fn has_capacity(&self, of: K, rate: NonZeroU32, now: HostTime) -> bool {
         let empty_at = self.empty_at.get(&(of, rate)).copied();
-        after_one_more(empty_at.unwrap_or_default(), rate, now) <= now.plus(SECOND)
+        next_empty_at(empty_at.unwrap_or_default(), rate, now) <= now.plus(SECOND)
     }
 
     /// Counts one more.
-    pub(in crate::node) fn count(&mut self, of: K, rate: NonZeroU32, now: HostTime) {
+    pub(in crate::node) fn consume(&mut self, of: K, rate: NonZeroU32, now: HostTime) {
         if self.swept_at.plus(SECOND) <= now {
             self.empty_at.retain(|_, empty_at| *empty_at > now);
             self.swept_at = now;
         }
         let empty_at = self.empty_at.entry((of, rate)).or_default();
-        *empty_at = after_one_more(*empty_at, rate, now);
+        *empty_at = next_empty_at(*empty_at, rate, now);
     }
 }
 
-fn after_one_more(empty_at: HostTime, rate: NonZeroU32, now: HostTime) -> HostTime {
+fn next_empty_at(empty_at: HostTime, rate: NonZeroU32, now: HostTime) -> HostTime {
     now.max(empty_at).plus(SECOND / rate.get())
 }
 
@@ -53,9 +53,9 @@ impl AlarmThrottle {
     pub(in crate::node) fn raise(&mut self, zone: ZoneId, now: HostTime) -> Option<u64> {
         let untold = self.untold.entry(zone).or_default();
         *untold += 1;
-        let is_told = self.told.has_room(zone, NonZeroU32::MIN, now);
+        let is_told = self.told.has_capacity(zone, NonZeroU32::MIN, now);
         is_told.then(|| {
-            self.told.count(zone, NonZeroU32::MIN, now);
+            self.told.consume(zone, NonZeroU32::MIN, now);
             core::mem::take(untold)
         })
     }
@@ -72,9 +72,9 @@ mod tests {
         let mut admitted = |ms, zone| {
             let now = HostTime::ZERO.plus(Duration::from_millis(ms));
             let admitted = (0..9).filter(|_| {
-                let has_room = rates.has_room(zone, rate, now);
+                let has_room = rates.has_capacity(zone, rate, now);
                 if has_room {
-                    rates.count(zone, rate, now);
+                    rates.consume(zone, rate, now);
                 }
                 has_room
             });

@@ -5,7 +5,7 @@
 //! so that its clients go to another server instead of waiting here.
 
 use crate::base::ids::{NodeId, Slot};
-use crate::base::limits::{CHECK_QUORUM, CONFIG_PATIENCE};
+use crate::base::limits::{CHECK_QUORUM, CONFIG_TIMEOUT};
 use crate::base::time::HostTime;
 use crate::config::{ConfigRelation, ConfigVersion, Role, SharedConfig};
 use crate::machine::StateScope;
@@ -42,12 +42,12 @@ impl PeerReports {
         }
     }
 
-    pub(in crate::node) const fn begun_at(&self) -> Slot {
+    pub(in crate::node) const fn start_slot(&self) -> Slot {
         self.begun_at
     }
 
     /// Records the report in a member's ping.
-    pub(in crate::node) fn hear(
+    pub(in crate::node) fn on_ping(
         &mut self,
         now: HostTime,
         peer: NodeId,
@@ -74,27 +74,32 @@ impl PeerReports {
     }
 
     /// Whether this server hears `peer`.
-    pub(in crate::node) fn hears(&self, now: HostTime, peer: NodeId) -> bool {
+    pub(in crate::node) fn is_reachable(&self, now: HostTime, peer: NodeId) -> bool {
         self.recent(now).any(|(node, _)| *node == peer)
     }
 
     /// Whether this server hears another one that takes clients, or would if it could.
-    fn others_serve(&self, now: HostTime, shared: &SharedConfig) -> bool {
+    fn has_serving_peer(&self, now: HostTime, shared: &SharedConfig) -> bool {
         self.recent(now).any(|(node, _)| {
             let member = shared.member(*node);
             let serves = member.is_some_and(|member| member.role != Role::QuorumOnly);
-            serves && !shared.drains(*node)
+            serves && !shared.is_draining(*node)
         })
     }
 
     /// Whether a peer that this server hears has a newer configuration.
-    pub(in crate::node) fn knows_newer(&self, now: HostTime, shared: &SharedConfig) -> bool {
+    pub(in crate::node) fn has_newer_config(&self, now: HostTime, shared: &SharedConfig) -> bool {
         let mut recent = self.recent(now);
         recent.any(|(_, heard)| shared.relation_of(heard.mark) == ConfigRelation::Ahead)
     }
 
     /// Why this server takes no clients. None if it does.
-    fn refusal(&self, now: HostTime, shared: &SharedConfig, quorum: usize) -> Option<NotReady> {
+    fn not_ready_reason(
+        &self,
+        now: HostTime,
+        shared: &SharedConfig,
+        quorum: usize,
+    ) -> Option<NotReady> {
         if self.draining {
             return Some(NotReady::Draining);
         }
@@ -107,7 +112,7 @@ impl PeerReports {
                 ConfigRelation::Forked => mismatch = Some(NotReady::Forked { other: heard.mark }),
                 ConfigRelation::Ahead => {
                     let since = heard.ahead_since.unwrap_or(now);
-                    if now.since(since) >= CONFIG_PATIENCE {
+                    if now.since(since) >= CONFIG_TIMEOUT {
                         mismatch = mismatch.or(Some(NotReady::Behind { newer: heard.mark }));
                     }
                 }
@@ -138,17 +143,17 @@ impl NotReady {
 impl Node {
     /// Why this server takes no clients. None if it does. Linearizable requests would be safe
     /// anyway, but this refuses early, and refuses all requests.
-    pub fn not_ready(&self) -> Option<NotReady> {
-        if self.machine.form() == StateScope::Witness {
+    pub fn not_ready_reason(&self) -> Option<NotReady> {
+        if self.machine.scope() == StateScope::Witness {
             return Some(NotReady::OnlyVotes);
         }
-        let (shared, quorum) = (self.machine.shared(), self.config.quorum());
+        let (shared, quorum) = (self.machine.shared_config(), self.config.quorum());
         let node = self.config.me();
         // If no other server takes clients, this one serves although it is drained. Otherwise all
         // grants would end.
-        let drains = shared.drains(node) && self.readiness.others_serve(self.now, shared);
+        let drains = shared.is_draining(node) && self.readiness.has_serving_peer(self.now, shared);
         let drained = drains.then_some(NotReady::Drained { node });
-        drained.or_else(|| self.readiness.refusal(self.now, shared, quorum))
+        drained.or_else(|| self.readiness.not_ready_reason(self.now, shared, quorum))
     }
 }
 

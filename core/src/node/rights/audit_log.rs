@@ -1,7 +1,7 @@
 //! Requests for the audit log: refusals, what clients with the token key do, changes of users, and
 //! backups.
 
-use super::{Forbidden, RequiredRight, need};
+use super::{Forbidden, RequiredRight, right_for_request};
 use crate::base::ids::TraceId;
 use crate::config::{Principal, Unauthenticated, Verb};
 use crate::node::input::{Admin, ClientRequest, Query, Request};
@@ -45,7 +45,7 @@ pub enum AuditReason {
     },
 }
 
-pub(super) fn note(request: &Request, finding: AuditReason) -> OperatorEvent {
+pub(super) fn audit_event(request: &Request, finding: AuditReason) -> OperatorEvent {
     OperatorEvent::Audited(Box::new(AuditRecord {
         from: request.from,
         trace: request.trace,
@@ -56,7 +56,11 @@ pub(super) fn note(request: &Request, finding: AuditReason) -> OperatorEvent {
 /// Why an allowed request is logged, if it is: the client has the token key and does more than
 /// read, or the request changes users or makes a backup. Reads change nothing and a release needs only its token, so
 /// for those the line that the transport logs for each connection is enough.
-pub(super) fn allowed(request: &Request, user: &str, zone: &str) -> Option<AuditReason> {
+pub(super) fn audit_reason_if_allowed(
+    request: &Request,
+    user: &str,
+    zone: &str,
+) -> Option<AuditReason> {
     let is_of_users = matches!(&request.ask, ClientRequest::Admin(Admin::Configure(change)) if change.change.is_of_rights());
     let is_backup = matches!(request.ask, ClientRequest::Read(Query::Snapshot));
     // A holder repeats these all the time.
@@ -69,7 +73,7 @@ pub(super) fn allowed(request: &Request, user: &str, zone: &str) -> Option<Audit
     if is_everyday || request.principal != Principal::Root && !is_of_users && !is_backup {
         return None;
     }
-    let (verb, lock) = match need(&request.ask) {
+    let (verb, lock) = match right_for_request(&request.ask) {
         RequiredRight::Identity => return None,
         RequiredRight::Locks { verb, named, .. } => (verb, named.first().map(|key| (*key).clone())),
         RequiredRight::Everything(verb) => (verb, None),

@@ -1,14 +1,14 @@
 //! The refusal for a client without the right. It names the user, the operation, and the command
 //! that gives the right.
 
-use crate::config::{Verb, command, service_of};
-use crate::protocol::key::{Key, KeyKind, locks_text};
+use crate::config::{Verb, grant_command_hint, service_of};
+use crate::protocol::key::{Key, KeyKind, format_pattern};
 use alloc::format;
 use alloc::string::{String, ToString};
 use core::fmt;
 
 /// The advice names all locks where this server cannot tell which ones the user needs.
-const FEWER: &str = " (a right for fewer locks than `*` may be enough)";
+const NARROWER_RIGHT_HINT: &str = " (a right for fewer locks than `*` may be enough)";
 
 /// A user without the right for a request.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
@@ -49,7 +49,7 @@ impl fmt::Display for Forbidden {
         let any_locks = format!("{name} *");
         let (problem, right, zone) = match &self.target {
             DeniedTarget::Lock(key) => {
-                let lock = locks_text(&key.narrowest_pattern());
+                let lock = format_pattern(&key.narrowest_pattern());
                 let problem = match key.kind() == KeyKind::Workers && *verb == Verb::Lock {
                     true => format!(
                         "may not take items from queue {} in zone {zone}",
@@ -59,10 +59,10 @@ impl fmt::Display for Forbidden {
                 };
                 (problem, format!("{name} {lock}"), zone)
             }
-            DeniedTarget::AnyLock => (may_not("any lock") + FEWER, any_locks, zone),
+            DeniedTarget::AnyLock => (may_not("any lock") + NARROWER_RIGHT_HINT, any_locks, zone),
             DeniedTarget::OtherLock => {
                 let what = "all locks of this claim or session";
-                (may_not(what) + FEWER, any_locks, zone)
+                (may_not(what) + NARROWER_RIGHT_HINT, any_locks, zone)
             }
             DeniedTarget::Cluster if *verb == Verb::Admin => {
                 ("is not an admin".into(), "admin".into(), "default")
@@ -79,7 +79,7 @@ impl fmt::Display for Forbidden {
                 );
             }
         };
-        let allow = format!("{}{limit}", command(user, &right, zone));
+        let allow = format!("{}{limit}", grant_command_hint(user, &right, zone));
         write!(f, "user {user} {problem}; an admin can allow it: {allow}")
     }
 }

@@ -1,8 +1,8 @@
 //! Limits how many changes a user and a zone start per second at this server.
 
-use super::{Node, RequiredRight, need};
+use super::{Node, RequiredRight, right_for_request};
 use crate::base::ids::ZoneId;
-use crate::config::{Enforcement, UserQuota, Verb, command};
+use crate::config::{Enforcement, UserQuota, Verb, grant_command_hint};
 use crate::node::input::ClientRequest;
 use crate::node::output::Failure;
 use crate::protocol::command::RetryIdentity;
@@ -17,7 +17,7 @@ use core::num::NonZeroU32;
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 #[error(
     "user {user} may start {rate} changes a second in zone {zone}; an admin can allow more: {} --rate N",
-    command(user, "lock LOCKS", zone)
+    grant_command_hint(user, "lock LOCKS", zone)
 )]
 pub struct UserTooFast {
     /// The user.
@@ -31,7 +31,7 @@ pub struct UserTooFast {
 impl ClientRequest {
     /// Whether it counts for the rates of its user and its zone. Requests that keep a lock or
     /// give it back do not.
-    pub(in crate::node) const fn is_counted(&self) -> bool {
+    pub(in crate::node) const fn is_rate_limited(&self) -> bool {
         schema!(counted [match self] {
             Self::Acquire(_) | Self::Convert(_) | Self::Write { .. } => true,
             Self::Admin(_) | Self::Resume { .. } | Self::Force(_) | Self::Kill(_) | Self::Read(_)
@@ -47,28 +47,33 @@ pub(in crate::node) type RateLimit = (Bytes, NonZeroU32);
 
 impl Node {
     /// The limits per second for which a request counts. A retry counts for none.
-    pub(in crate::node) fn rates_for(
+    pub(in crate::node) fn rate_limits_for(
         &mut self,
         user: &Bytes,
         (zone, client): (ZoneId, RetryIdentity),
         ask: &ClientRequest,
     ) -> Vec<RateLimit> {
-        if !ask.is_counted() {
+        if !ask.is_rate_limited() {
             return Vec::new();
         }
         let begins = matches!(
             ask,
             ClientRequest::Acquire(_) | ClientRequest::OpenSession { .. }
         );
-        let of_zone = self.machine.shared().rate(zone).filter(|_| begins);
-        let of_user = self.rate_of_user(user, zone, ask);
+        let of_zone = self
+            .machine
+            .shared_config()
+            .zone_rate_limit(zone)
+            .filter(|_| begins);
+        let of_user = self.user_rate_limit(user, zone, ask);
         let of_user = of_user.map(|rate| (user.clone(), rate));
         let rates = of_user
             .into_iter()
             .chain(of_zone.map(|rate| (Bytes::new(), rate)));
         let rates: Vec<RateLimit> = rates.collect();
-        let mut is_retry =
-            || self.machine.has_request(zone, client) || self.pending.has_request(zone, client);
+        let mut is_retry = || {
+            self.machine.is_known_request(zone, client) || self.pending.has_request(zone, client)
+        };
         if rates.is_empty() || is_retry() {
             return Vec::new();
         }
@@ -76,7 +81,7 @@ impl Node {
     }
 
     /// Counts a request that is about to be proposed, unless it exceeds one of its limits.
-    pub(in crate::node) fn count_request(
+    pub(in crate::node) fn consume_rate_limits(
         &mut self,
         zone: ZoneId,
         rates: Vec<RateLimit>,
@@ -84,18 +89,23 @@ impl Node {
         let of = |user: &Bytes| (zone, user.clone());
         let mut all = rates.iter();
         if let Some((user, rate)) =
-            all.find(|(user, rate)| !self.rates.has_room(of(user), *rate, self.now))
+            all.find(|(user, rate)| !self.rates.has_capacity(of(user), *rate, self.now))
         {
-            return Err(self.too_fast(user, zone, *rate));
+            return Err(self.rate_limit_failure(user, zone, *rate));
         }
         for (user, rate) in rates {
-            self.rates.count((zone, user), rate, self.now);
+            self.rates.consume((zone, user), rate, self.now);
         }
         Ok(())
     }
 
-    fn rate_of_user(&self, user: &Bytes, zone: ZoneId, ask: &ClientRequest) -> Option<NonZeroU32> {
-        let rights = self.machine.shared().rights();
+    fn user_rate_limit(
+        &self,
+        user: &Bytes,
+        zone: ZoneId,
+        ask: &ClientRequest,
+    ) -> Option<NonZeroU32> {
+        let rights = self.machine.shared_config().rights();
         if user.is_empty() || rights.enforcement() != Enforcement::On {
             return None;
         }
@@ -103,25 +113,29 @@ impl Node {
             verb: Verb::Lock,
             named,
             ..
-        } = need(ask)
+        } = right_for_request(ask)
         else {
             return None;
         };
-        let limits = rights.limits(&String::from_utf8_lossy(user), zone);
+        let limits = rights.user_limits(&String::from_utf8_lossy(user), zone);
         if named.is_empty() {
-            return limits.of(None).rate;
+            return limits.quota_for(None).rate;
         }
-        let quotas = named.iter().map(|key| limits.of(Some(key.as_bytes())));
-        quotas.fold(UserQuota::NONE, UserQuota::and).rate
+        let quotas = named
+            .iter()
+            .map(|key| limits.quota_for(Some(key.as_bytes())));
+        quotas
+            .fold(UserQuota::NONE, UserQuota::most_restrictive)
+            .rate
     }
 
-    fn too_fast(&self, user: &Bytes, zone: ZoneId, rate: NonZeroU32) -> Failure {
+    fn rate_limit_failure(&self, user: &Bytes, zone: ZoneId, rate: NonZeroU32) -> Failure {
         if user.is_empty() {
             return Failure::TooFast;
         }
         Failure::UserTooFast(Box::new(UserTooFast {
             user: String::from_utf8_lossy(user).into(),
-            zone: self.name_of(zone),
+            zone: self.zone_name(zone),
             rate: rate.get(),
         }))
     }

@@ -18,13 +18,13 @@ impl Node {
     /// Sets the IDs of the cluster's certificate authorities, in hex digits. API keys that name
     /// another one are refused, so they end with the token key of their authority.
     #[must_use]
-    pub fn knowing(mut self, authorities: Vec<String>) -> Self {
+    pub fn with_authorities(mut self, authorities: Vec<String>) -> Self {
         self.authorities = authorities;
         self
     }
 
     /// Uses other token keys. Callers whose API keys have ended with one wait no more.
-    pub(in crate::node) fn rotated(&mut self, secrets: &Secrets, authorities: Vec<String>) {
+    pub(in crate::node) fn on_keys_rotated(&mut self, secrets: &Secrets, authorities: Vec<String>) {
         self.proofs = TokenAuthority::new(secrets);
         self.authorities = authorities;
         self.reauthorize_waiters();
@@ -41,18 +41,18 @@ impl Node {
     /// wait, or see those that they watch. Their claims are handled as if the callers had
     /// disconnected.
     pub(in crate::node) fn reauthorize_waiters(&mut self) {
-        let rights = self.machine.shared().rights();
+        let rights = self.machine.shared_config().rights();
         let next = rights.next_key_expiry(self.agreed_time());
         self.next_key_expiry = next.unwrap_or(ClusterTime::MAX);
         self.check_all_watchers();
-        self.pending.mark_unchecked();
+        self.pending.mark_rights_unchecked();
         self.continue_reauthorizing();
     }
 
     /// Whether some waiting callers were not checked since rights changed. None of them gets a grant
-    /// without a check ([`Self::why_barred`]).
+    /// without a check ([`Self::recheck_rights`]).
     pub(in crate::node) const fn is_reauthorizing(&self) -> bool {
-        self.pending.has_unchecked()
+        self.pending.has_unchecked_waiters()
     }
 
     /// At once, while callers or the locks of a session are left to be checked.
@@ -62,74 +62,74 @@ impl Node {
 
     /// Checks some of the waiting callers.
     pub(in crate::node) fn continue_reauthorizing(&mut self) {
-        let unchecked = self.pending.take_unchecked(DISMISSALS_MAX);
+        let unchecked = self.pending.take_unchecked_waiters(DISMISSALS_MAX);
         let mut reaches = BTreeMap::new();
         let mut barred = Vec::new();
         for (tag, ticket) in unchecked {
-            let Some(by) = self.pending.caller(ticket, tag) else {
+            let Some(by) = self.pending.waiter_identity(ticket, tag) else {
                 continue;
             };
             let reach = reaches.entry(by);
-            let reach = reach.or_insert_with(|| self.reach_of(by, Verb::Lock));
+            let reach = reach.or_insert_with(|| self.permitted_locks(by, Verb::Lock));
             // A conversion replaces the token of a holder, which needs the new one to release the lock.
             if matches!(reach, Err(Unauthenticated::Expired { .. }))
-                && self.pending.converts(ticket)
+                && self.pending.is_conversion(ticket)
             {
                 continue;
             }
-            let why = self.bars(by, LockOwnerRef::Ticket(ticket), reach);
+            let why = self.recheck_rights_in_scope(by, LockOwnerRef::Ticket(ticket), reach);
             // A refusal says that nothing was changed, so a claim that may still be granted gets none.
             // A confirm of this server may be on its way to the log.
             let goes_on = || {
-                self.machine.ticket(by.1, ticket).is_some_and(|view| {
+                self.machine.ticket_view(by.1, ticket).is_some_and(|view| {
                     view.offered || view.passed_over || self.pending.outlives_caller(ticket, tag)
                 })
             };
             barred.extend(why.map(|why| (tag, if goes_on() { Failure::Unknown } else { why })));
         }
         for (tag, why) in barred {
-            self.gone(tag, false);
-            self.fail(tag, why);
+            self.on_caller_disconnected(tag, false);
+            self.reply_failure(tag, why);
         }
     }
 
     /// Tells the callers of claims whose waits ended before their rights were checked to ask again.
     /// The log answers with a timeout also if it was the right that ended.
-    pub(in crate::node) fn doubt_timeouts(&mut self, events: &[Event]) {
+    pub(in crate::node) fn retry_timed_out_waits(&mut self, events: &[Event]) {
         for event in events {
             if let Event::Ended {
                 ticket,
                 answer: Answer::Refused(Refusal::WaitTimeout { .. }),
             } = event
             {
-                let waiters = self.pending.ended(*ticket);
-                self.say_unknown(waiters.tags.into_keys());
+                let waiters = self.pending.take_ticket_waiters(*ticket);
+                self.reply_outcome_unknown(waiters.tags.into_keys());
             }
         }
     }
 
     /// Why a client may no longer take the locks for which it waited. None if it may.
-    pub(in crate::node) fn why_barred(
+    pub(in crate::node) fn recheck_rights(
         &self,
         by: (&Identity, ZoneId),
         found: LockOwnerRef,
     ) -> Option<Failure> {
-        self.bars(by, found, &self.reach_of(by, Verb::Lock))
+        self.recheck_rights_in_scope(by, found, &self.permitted_locks(by, Verb::Lock))
     }
 
-    fn bars(
+    fn recheck_rights_in_scope(
         &self,
         (identity, zone): (&Identity, ZoneId),
         found: LockOwnerRef,
         reach: &Result<PermittedLocks<'_>, Unauthenticated>,
     ) -> Option<Failure> {
         let reach = match reach {
-            Ok(reach) if reach.has_all() => return None,
+            Ok(reach) if reach.contains_all() => return None,
             Ok(reach) => reach,
             Err(why) => return Some(Failure::Unauthenticated(*why)),
         };
-        let is_meant = |lock: &[u8]| reach.has(lock);
-        let lock = self.machine.lock_besides(zone, found, is_meant)?;
-        Some(self.forbidden((identity, zone), Verb::Lock, DeniedTarget::Lock(lock)))
+        let is_meant = |lock: &[u8]| reach.contains(lock);
+        let lock = self.machine.find_unmatched_lock(zone, found, is_meant)?;
+        Some(self.forbidden_failure((identity, zone), Verb::Lock, DeniedTarget::Lock(lock)))
     }
 }

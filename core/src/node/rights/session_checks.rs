@@ -3,7 +3,7 @@
 //! A keep-alive or a kill needs a right for all locks of its session. If many of them are unchecked, the
 //! request waits here, and is then handled like a new one.
 
-use super::decided_as;
+use super::effective_user;
 use crate::base::ids::{Fence, SessionId, Tag, ZoneId};
 use crate::base::level::Level;
 use crate::config::{PermittedLocks, User, Verb};
@@ -29,7 +29,7 @@ const PATTERNS_A_KEY: usize = 16;
 /// The turn of a request that waits takes about as long as this many keys.
 const KEYS_A_TURN: usize = 16;
 /// The checks that are remembered at least.
-const CHECKS_KEPT: usize = 8 << 10;
+const CACHED_CHECKS_MIN: usize = 8 << 10;
 
 type SessionKey = (ZoneId, SessionId);
 /// A session, and the fingerprint of the reach that its locks must be in. So a change of other rights
@@ -42,7 +42,7 @@ struct SessionCheck {
     /// All grants up to this fence are.
     upto: Fence,
     walk: Option<CheckedRange>,
-    /// The check is valid while this equals [`Machine::late_joins`].
+    /// The check is valid while this equals [`Machine::late_join_count`].
     late_joins: u64,
 }
 
@@ -63,7 +63,7 @@ impl SessionCheck {
     ) -> Poll<Option<Key>> {
         loop {
             let (walk, upto) = (self.walk.take(), self.upto);
-            let grants = machine.keys_held_down_from(session, walk.map(|walk| walk.next));
+            let grants = machine.session_keys_descending(session, walk.map(|walk| walk.next));
             let mut grants = grants.take_while(|(fence, _)| *fence > upto).peekable();
             let Some(&(first, _)) = grants.peek() else {
                 return Poll::Ready(None);
@@ -77,8 +77,8 @@ impl SessionCheck {
                     return Poll::Pending;
                 }
                 for key in keys {
-                    *budget = budget.saturating_sub(1 + reach.patterns() / PATTERNS_A_KEY);
-                    if !reach.has(key) {
+                    *budget = budget.saturating_sub(1 + reach.pattern_count() / PATTERNS_A_KEY);
+                    if !reach.contains(key) {
                         return Poll::Ready(Some(Key::copied(key)));
                     }
                 }
@@ -101,23 +101,23 @@ pub(in crate::node) struct CheckedSessions {
 impl CheckedSessions {
     fn get(&self, machine: &Machine, key: CheckKey) -> Option<SessionCheck> {
         let check = self.recent.get(&key).or_else(|| self.older.get(&key))?;
-        (check.late_joins == machine.late_joins(key.0)).then_some(*check)
+        (check.late_joins == machine.late_join_count(key.0)).then_some(*check)
     }
 
     fn insert(&mut self, key: CheckKey, check: SessionCheck) {
         self.recent.insert(key, check);
-        if self.recent.len() >= CHECKS_KEPT {
+        if self.recent.len() >= CACHED_CHECKS_MIN {
             self.older = take(&mut self.recent);
         }
     }
 
     /// Forgets all checks, because a snapshot has replaced the state.
-    pub(in crate::node) fn forget(&mut self) {
+    pub(in crate::node) fn clear_checks(&mut self) {
         self.recent.clear();
         self.older.clear();
     }
 
-    pub(in crate::node) fn gone(&mut self, tag: Tag) {
+    pub(in crate::node) fn remove_caller(&mut self, tag: Tag) {
         self.waiting.remove(&tag);
     }
 
@@ -126,7 +126,7 @@ impl CheckedSessions {
     }
 
     /// Removes the request whose turn it is.
-    fn pop(&mut self) -> Option<(Tag, Box<Request>)> {
+    fn pop_request(&mut self) -> Option<(Tag, Box<Request>)> {
         let from = self.last.map_or(Unbounded, Excluded);
         let later = self.waiting.range((from, Unbounded));
         let (&tag, _) = later.chain(&self.waiting).next()?;
@@ -136,7 +136,7 @@ impl CheckedSessions {
 }
 
 /// The session for whose locks a request needs a right, and the verb of that.
-fn session_of(ask: &ClientRequest) -> Option<(SessionId, Verb)> {
+fn session_and_verb(ask: &ClientRequest) -> Option<(SessionId, Verb)> {
     if let ClientRequest::KeepAlive { session } = ask {
         Some((*session, Verb::Lock))
     } else if let ClientRequest::Kill(kill) = ask {
@@ -148,20 +148,20 @@ fn session_of(ask: &ClientRequest) -> Option<(SessionId, Verb)> {
 
 impl Node {
     /// Stops a request if many locks of its session are unchecked.
-    pub(super) fn check_session(&mut self, request: &Request) -> Result<(), RejectReason> {
+    pub(super) fn check_session_rights(&mut self, request: &Request) -> Result<(), RejectReason> {
         let mut budget = KEYS_AT_ONCE;
-        if self.resume_check(request, &mut budget).is_pending() {
+        if self.resume_session_check(request, &mut budget).is_pending() {
             return Err(RejectReason::Unchecked(Box::new(request.clone())));
         }
         Ok(())
     }
 
     /// Lets such a request wait.
-    pub(in crate::node) fn await_check(&mut self, tag: Tag, mut request: Box<Request>) {
+    pub(in crate::node) fn await_session_check(&mut self, tag: Tag, mut request: Box<Request>) {
         if self.checked_sessions.waiting.len() >= self.limits.queues.reads {
-            return self.fail(tag, Failure::Busy);
+            return self.reply_failure(tag, Failure::Busy);
         }
-        request.timing.arrived = Some(self.arrival(&request));
+        request.timing.arrived = Some(self.arrival_time(&request));
         self.checked_sessions.waiting.insert(tag, request);
     }
 
@@ -169,12 +169,12 @@ impl Node {
     pub(in crate::node) fn continue_session_checks(&mut self) {
         let mut budget = KEYS_A_ROUND;
         while budget > 0
-            && let Some((tag, request)) = self.checked_sessions.pop()
+            && let Some((tag, request)) = self.checked_sessions.pop_request()
         {
             if let Err(why) = self.check_arrival(&request) {
-                self.fail(tag, why);
-            } else if self.resume_check(&request, &mut budget).is_ready() {
-                self.request(tag, request);
+                self.reply_failure(tag, why);
+            } else if self.resume_session_check(&request, &mut budget).is_ready() {
+                self.on_request(tag, request);
             } else {
                 self.checked_sessions.waiting.insert(tag, request);
             }
@@ -182,18 +182,21 @@ impl Node {
         }
     }
 
-    fn resume_check(&mut self, request: &Request, budget: &mut usize) -> Poll<()> {
-        let Some((id, verb)) = session_of(request.ask.inner()) else {
+    fn resume_session_check(&mut self, request: &Request, budget: &mut usize) -> Poll<()> {
+        let Some((id, verb)) = session_and_verb(request.ask.inner()) else {
             return Poll::Ready(());
         };
-        let Ok(User::Named(name)) = self.user(request.principal) else {
+        let Ok(User::Named(name)) = self.authenticate(request.principal) else {
             return Poll::Ready(());
         };
         let (machine, session) = (&self.machine, (request.zone, id));
-        let name = request.identity().name(name);
-        let user = decided_as(&name, &request.ask);
-        let reach = machine.shared().rights().reach(user, verb, Some(session.0));
-        if reach.has_all() {
+        let name = request.identity().effective_name(name);
+        let user = effective_user(&name, &request.ask);
+        let reach = machine
+            .shared_config()
+            .rights()
+            .permitted_locks(user, verb, Some(session.0));
+        if reach.contains_all() {
             return Poll::Ready(());
         }
         let key = (session, reach.fingerprint());
@@ -201,13 +204,17 @@ impl Node {
         let (mut check, before) = (known.unwrap_or_default(), *budget);
         let result = check.resume((machine, session), &reach, budget);
         if known.is_some() || before - *budget >= KEYS_AT_ONCE {
-            check.late_joins = machine.late_joins(session);
+            check.late_joins = machine.late_join_count(session);
             self.checked_sessions.insert(key, check);
         }
         result.map(drop)
     }
 
-    fn known_check(&self, session: SessionKey, reach: &PermittedLocks<'_>) -> Option<SessionCheck> {
+    fn cached_session_check(
+        &self,
+        session: SessionKey,
+        reach: &PermittedLocks<'_>,
+    ) -> Option<SessionCheck> {
         let key = (session, reach.fingerprint());
         self.checked_sessions.get(&self.machine, key)
     }
@@ -218,30 +225,34 @@ impl Node {
             return None;
         };
         let user = core::str::from_utf8(&command.principal).ok()?;
-        let rights = self.machine.shared().rights();
-        let reach = rights.reach(user, Verb::Force, Some(command.zone));
-        let check = self.known_check((command.zone, kill.session), &reach)?;
+        let rights = self.machine.shared_config().rights();
+        let reach = rights.permitted_locks(user, Verb::Force, Some(command.zone));
+        let check = self.cached_session_check((command.zone, kill.session), &reach)?;
         (self.machine.level() >= Level::SENDER_TIME).then_some(check.upto)
     }
 
     /// A lock of `found` that is outside of `reach`, if there is one. For a session,
-    /// [`Self::check_session`] has left little to do.
-    pub(super) fn lock_beyond(
+    /// [`Self::check_session_rights`] has left little to do.
+    pub(super) fn find_lock_out_of_scope(
         &self,
         reach: &PermittedLocks<'_>,
         zone: ZoneId,
         found: LockOwnerRef,
     ) -> Option<Key> {
         let (LockOwnerRef::HeldBy(id) | LockOwnerRef::Session(id)) = found else {
-            return self.machine.lock_besides(zone, found, |key| reach.has(key));
+            return self
+                .machine
+                .find_unmatched_lock(zone, found, |key| reach.contains(key));
         };
         let (session, mut budget) = ((zone, id), usize::MAX);
-        let mut check = self.known_check(session, reach).unwrap_or_default();
+        let mut check = self
+            .cached_session_check(session, reach)
+            .unwrap_or_default();
         if let Poll::Ready(Some(key)) = check.resume((&self.machine, session), reach, &mut budget) {
             return Some(key);
         }
-        let wanted = self.machine.keys_wanted_in(session);
+        let wanted = self.machine.session_keys_requested(session);
         let mut wanted = wanted.take_while(|_| found == LockOwnerRef::Session(id));
-        wanted.find(|key| !reach.has(key)).map(Key::copied)
+        wanted.find(|key| !reach.contains(key)).map(Key::copied)
     }
 }

@@ -1,6 +1,6 @@
 //! Requests that name a claim, session or grant by a number which the user may have guessed.
 
-use super::{RequiredRight, need};
+use super::{RequiredRight, right_for_request};
 use crate::base::ids::ZoneId;
 use crate::config::Verb;
 use crate::machine::LockOwnerRef;
@@ -13,17 +13,25 @@ use crate::query::DryRun;
 impl Node {
     /// Whether a request is about another client's claim, session or grant that this server may not
     /// know yet, so that it cannot tell the locks.
-    pub(super) fn may_come(&self, (user, zone): (&str, ZoneId), ask: &ClientRequest) -> bool {
-        let rights = self.machine.shared().rights();
-        let has_all = |verb| rights.reach(user, verb, Some(zone)).has_all();
-        let unknown = self.unknown_number(zone, ask);
+    pub(super) fn may_name_unapplied_id(
+        &self,
+        (user, zone): (&str, ZoneId),
+        ask: &ClientRequest,
+    ) -> bool {
+        let rights = self.machine.shared_config().rights();
+        let has_all = |verb| {
+            rights
+                .permitted_locks(user, verb, Some(zone))
+                .contains_all()
+        };
+        let unknown = self.find_unapplied_id(zone, ask);
         unknown.is_some_and(|(verb, _)| !has_all(verb))
     }
 
     /// What a request names that is beyond the applied log, and the verb that it needs for it. This
     /// excludes requests with a proof, which do not depend on a number that others could guess.
-    fn unknown_number(&self, zone: ZoneId, ask: &ClientRequest) -> Option<(Verb, LockOwnerRef)> {
-        let RequiredRight::Locks { verb, found, .. } = need(ask) else {
+    fn find_unapplied_id(&self, zone: ZoneId, ask: &ClientRequest) -> Option<(Verb, LockOwnerRef)> {
+        let RequiredRight::Locks { verb, found, .. } = right_for_request(ask) else {
             return None;
         };
         let is_numbered = |found: &LockOwnerRef| match verb {
@@ -32,19 +40,19 @@ impl Node {
             Verb::Force | Verb::Admin => true,
         };
         let mut numbered = found.into_iter().filter(is_numbered);
-        let found = numbered.find(|found| self.machine.may_come(zone, *found))?;
+        let found = numbered.find(|found| self.machine.can_appear_later(zone, *found))?;
         (!matches!(ask, ClientRequest::Elsewhere { .. })).then_some((verb, found))
     }
 
     /// The answer to such a request, once this server has applied all that was decided before it. If
     /// the number has become known meanwhile, the client asks again.
-    pub(in crate::node) fn answer_unknown_number(&self, request: &Request) -> Reply {
+    pub(in crate::node) fn unapplied_id_reply(&self, request: &Request) -> Reply {
         let (zone, ask) = (request.zone, &request.ask);
-        let reply = self.unknown_number(zone, ask).and_then(|(_, found)| {
+        let reply = self.find_unapplied_id(zone, ask).and_then(|(_, found)| {
             let ClientRequest::Force(force) = ask.inner() else {
-                return self.as_if_unknown(found, ask);
+                return self.not_found_reply(found, ask);
             };
-            let refusal = self.machine.why_not_forced(zone, force)?;
+            let refusal = self.machine.force_refusal(zone, force)?;
             Some(self.refuse_without_log(refusal, ask))
         });
         reply.unwrap_or(Reply::Failed(Failure::NoQuorum))
@@ -52,7 +60,11 @@ impl Node {
 
     /// The answer for another client's claim or session on locks that the user may not see. It says
     /// that there is none.
-    pub(super) fn as_if_unknown(&self, found: LockOwnerRef, ask: &ClientRequest) -> Option<Reply> {
+    pub(super) fn not_found_reply(
+        &self,
+        found: LockOwnerRef,
+        ask: &ClientRequest,
+    ) -> Option<Reply> {
         let refusal = match (found, ask) {
             (LockOwnerRef::Ticket(_), ask)
                 if ask.is_query() && !matches!(ask, ClientRequest::Explain { .. }) =>

@@ -21,16 +21,16 @@ impl PendingBackups {
     }
 
     /// Forgets the request of a caller that disconnected.
-    pub(in crate::node) fn gone(&mut self, tag: Tag) {
+    pub(in crate::node) fn remove_caller(&mut self, tag: Tag) {
         self.0.retain(|(waiting, _)| *waiting != tag);
     }
 }
 
 impl Node {
-    /// Lets a request wait for the next snapshot. Returns false if [`Self::backup`] has its answer.
+    /// Lets a request wait for the next snapshot. Returns false if [`Self::backup_reply`] has its answer.
     pub(in crate::node) fn await_snapshot(&mut self, tag: Tag) -> bool {
         let waits = self.current_snapshot().is_none()
-            && self.machine.form() == StateScope::Full
+            && self.machine.scope() == StateScope::Full
             && self.backups.0.len() < BACKUPS_MAX;
         if waits {
             self.backups.0.push((tag, self.machine.applied()));
@@ -39,7 +39,7 @@ impl Node {
     }
 
     /// The answer to a request that does not wait.
-    pub(in crate::node) fn backup(&self) -> Reply {
+    pub(in crate::node) fn backup_reply(&self) -> Reply {
         let current = self.current_snapshot();
         current.map_or(Reply::Failed(Failure::Busy), |id| Reply::Snapshot { id })
     }
@@ -61,7 +61,7 @@ impl Node {
     /// Ends all requests without a snapshot.
     pub(in crate::node) fn fail_backups(&mut self, why: &Failure) {
         for (tag, _) in core::mem::take(&mut self.backups.0) {
-            self.fail(tag, why.clone());
+            self.reply_failure(tag, why.clone());
         }
     }
 }

@@ -109,12 +109,12 @@ impl DiskReads {
         }
     }
 
-    pub(in crate::node) fn requests(&self) -> usize {
+    pub(in crate::node) fn request_count(&self) -> usize {
         self.requests.len()
     }
 
     /// Queues a request for entries. It replaces an earlier one of the same peer.
-    pub(in crate::node) fn want_entries(&mut self, peer: NodeId, from: Slot) {
+    pub(in crate::node) fn queue_entries_request(&mut self, peer: NodeId, from: Slot) {
         let is_older = |request: &(NodeId, CatchUpRequest)| {
             request.0 == peer && matches!(request.1, CatchUpRequest::Entries(_))
         };
@@ -124,7 +124,12 @@ impl DiskReads {
     }
 
     /// Queues a request for a chunk. A peer that exceeds its window gets no answer, and asks again.
-    pub(in crate::node) fn want_chunk(&mut self, peer: NodeId, id: SnapshotId, index: u32) {
+    pub(in crate::node) fn queue_chunk_request(
+        &mut self,
+        peer: NodeId,
+        id: SnapshotId,
+        index: u32,
+    ) {
         let request = (peer, CatchUpRequest::Chunk(id, index));
         let chunks = self.requests.iter().filter(|known| known.0 == peer).count();
         let window = usize::try_from(SNAPSHOT_WINDOW).unwrap_or(usize::MAX);
@@ -134,7 +139,7 @@ impl DiskReads {
     }
 
     /// Refills the bucket for the time that has passed.
-    fn refill(&mut self, now: HostTime) {
+    fn refill_budget(&mut self, now: HostTime) {
         let elapsed = now.since(self.spent_at).as_nanos();
         let refill = elapsed.saturating_mul(u128::from(self.budget.bytes_per_second)) / NANOS;
         let refill = u64::try_from(refill).unwrap_or(u64::MAX);
@@ -145,12 +150,12 @@ impl DiskReads {
         }
     }
 
-    fn may_give(&mut self, now: HostTime) -> bool {
-        self.refill(now);
+    fn has_budget(&mut self, now: HostTime) -> bool {
+        self.refill_budget(now);
         self.spent < self.budget.bytes_max
     }
 
-    fn spend(&mut self, bytes: usize) {
+    fn spend_budget(&mut self, bytes: usize) {
         let bytes = u64::try_from(bytes).unwrap_or(u64::MAX);
         self.spent = self.spent.saturating_add(bytes);
     }
@@ -158,11 +163,11 @@ impl DiskReads {
     /// The next request that can start now, because no read of the same kind is in progress.
     fn next_request(&mut self) -> Option<(NodeId, CatchUpRequest)> {
         let mut requests = self.requests.iter();
-        let at = requests.position(|(_, request)| self.is_free(request))?;
+        let at = requests.position(|(_, request)| self.can_start(request))?;
         self.requests.remove(at)
     }
 
-    const fn is_free(&self, request: &CatchUpRequest) -> bool {
+    const fn can_start(&self, request: &CatchUpRequest) -> bool {
         match request {
             CatchUpRequest::Entries(_) => self.reading.is_none(),
             CatchUpRequest::Chunk(..) => self.chunk.is_none(),
@@ -173,7 +178,7 @@ impl DiskReads {
     pub(in crate::node) fn wake_at(&self) -> Option<HostTime> {
         self.requests
             .iter()
-            .find(|(_, request)| self.is_free(request))?;
+            .find(|(_, request)| self.can_start(request))?;
         let excess = self
             .spent
             .saturating_add(1)
@@ -189,7 +194,7 @@ const NANOS: u128 = 1_000_000_000;
 
 impl Node {
     /// Reads this server's own log from `from` on, before all requests of peers.
-    pub(in crate::node) fn load_own(&mut self, from: Slot) {
+    pub(in crate::node) fn load_local_log(&mut self, from: Slot) {
         if !matches!(self.disk_reads.reading, Some((ReadRequester::Own, _))) {
             self.disk_reads.own = Some(from);
         }
@@ -197,7 +202,7 @@ impl Node {
 
     /// Starts the reads that may start now.
     pub(in crate::node) fn start_disk_reads(&mut self) {
-        let (decided, records) = (self.replica.decided(), self.replica.records());
+        let (decided, records) = (self.replica.decided(), self.replica.record_progress());
         self.disk_reads.settled.advance(decided, records);
         let settled = self.disk_reads.settled.upto;
         if self.disk_reads.reading.is_none()
@@ -206,11 +211,11 @@ impl Node {
             self.read_log(ReadRequester::Own, from);
         }
         while !self.disk_reads.requests.is_empty()
-            && self.disk_reads.may_give(self.now)
+            && self.disk_reads.has_budget(self.now)
             && let Some((peer, request)) = self.disk_reads.next_request()
         {
             match request {
-                CatchUpRequest::Entries(from) => self.give_entries(peer, from),
+                CatchUpRequest::Entries(from) => self.serve_catch_up(peer, from),
                 CatchUpRequest::Chunk(id, index) => {
                     self.disk_reads.chunk = Some((peer, id, index));
                     self.out.push(Output::LoadChunk { id, index });
@@ -228,25 +233,25 @@ impl Node {
 
     /// Sends decided entries to a peer from memory, or reads them from the log, or offers a
     /// snapshot instead.
-    fn give_entries(&mut self, peer: NodeId, from: Slot) {
+    fn serve_catch_up(&mut self, peer: NodeId, from: Slot) {
         let entries = self.replica.decided_from(from);
         if !entries.is_empty() {
-            self.give(peer, from, entries);
-        } else if from <= self.snapshots.floor() {
+            self.send_entries(peer, from, entries);
+        } else if from <= self.snapshots.log_floor() {
             self.replica.offer_snapshot(peer, from, &mut self.effects);
         } else if from <= self.disk_reads.settled.upto {
             self.read_log(ReadRequester::Peer(peer), from);
         }
     }
 
-    fn give(&mut self, peer: NodeId, first: Slot, entries: Vec<Entry>) {
+    fn send_entries(&mut self, peer: NodeId, first: Slot, entries: Vec<Entry>) {
         let bytes = entries.iter().map(|entry| entry.bytes().len()).sum();
-        self.disk_reads.spend(bytes);
+        self.disk_reads.spend_budget(bytes);
         self.replica
-            .give_decided(peer, first, entries, &mut self.effects);
+            .send_decided(peer, first, entries, &mut self.effects);
     }
 
-    pub(in crate::node) fn loaded(&mut self, first: Slot, entries: Vec<Entry>) {
+    pub(in crate::node) fn on_entries_loaded(&mut self, first: Slot, entries: Vec<Entry>) {
         let Some((reader, from)) = self.disk_reads.reading.take() else {
             return;
         };
@@ -256,17 +261,17 @@ impl Node {
             ReadRequester::Peer(peer) => {
                 // A snapshot may have been installed meanwhile. The log below it is not reliable
                 // any more.
-                if entries.is_empty() || first <= self.snapshots.floor() {
+                if entries.is_empty() || first <= self.snapshots.log_floor() {
                     self.replica.offer_snapshot(peer, first, &mut self.effects);
                 } else {
-                    self.give(peer, first, entries);
+                    self.send_entries(peer, first, entries);
                 }
             }
-            ReadRequester::Own => self.keep_loaded(first, entries),
+            ReadRequester::Own => self.on_local_entries_loaded(first, entries),
         }
     }
 
-    fn keep_loaded(&mut self, first: Slot, entries: Vec<Entry>) {
+    fn on_local_entries_loaded(&mut self, first: Slot, entries: Vec<Entry>) {
         if first <= self.machine.applied() {
             return; // a snapshot was installed meanwhile
         }
@@ -276,7 +281,7 @@ impl Node {
         self.applying.on_loaded(first, entries);
     }
 
-    pub(in crate::node) fn chunk_loaded(
+    pub(in crate::node) fn on_chunk_loaded(
         &mut self,
         id: SnapshotId,
         index: u32,
@@ -289,11 +294,12 @@ impl Node {
             (asked, number) == (id, index),
             "the disk answers what it was asked"
         );
-        self.disk_reads.spend(bytes.as_ref().map_or(0, Bytes::len));
+        self.disk_reads
+            .spend_budget(bytes.as_ref().map_or(0, Bytes::len));
         if bytes.is_none() {
-            self.snapshot_lost(id);
+            self.on_snapshot_lost(id);
         }
         self.replica
-            .give_chunk(peer, (id, index), bytes, &mut self.effects);
+            .send_chunk(peer, (id, index), bytes, &mut self.effects);
     }
 }

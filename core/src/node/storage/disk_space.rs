@@ -13,22 +13,21 @@ use alloc::vec::Vec;
 use bytes::Bytes;
 
 impl Node {
-    /// The host reported the free space on its disk.
-    pub(in crate::node) fn space(&mut self, space: DiskSpace) {
-        self.replica.on_space(space);
+    pub(in crate::node) fn on_disk_space(&mut self, space: DiskSpace) {
+        self.replica.on_disk_space(space);
         match space {
             DiskSpace::Enough => {
                 self.snapshots.retry_now(self.now);
                 self.replica.retry_snapshot_request();
             }
-            DiskSpace::Low | DiskSpace::Full => self.truncate_to_newest(),
+            DiskSpace::Low | DiskSpace::Full => self.truncate_to_newest_snapshot(),
         }
     }
 
     /// Whether this server's disk lacks the space for what `ask` leads to. With a full disk a
     /// server does not learn decided entries either, so its callers would wait in vain.
-    pub(in crate::node) fn has_no_room_for(&self, ask: &ClientRequest) -> bool {
-        match self.replica.space() {
+    pub(in crate::node) fn lacks_disk_space_for(&self, ask: &ClientRequest) -> bool {
+        match self.replica.disk_space() {
             DiskSpace::Enough => false,
             DiskSpace::Low => ask.is_new_work(),
             DiskSpace::Full => !ask.is_answered_here(),
@@ -37,8 +36,12 @@ impl Node {
 
     /// A leader that is low on disk space refuses new work from any server, because it would be
     /// appended here first.
-    pub(in crate::node) fn admit(&mut self, from: NodeId, proposals: &mut Vec<Proposal>) {
-        if self.replica.space() == DiskSpace::Enough || !self.replica.leads() {
+    pub(in crate::node) fn refuse_new_work_if_disk_low(
+        &mut self,
+        from: NodeId,
+        proposals: &mut Vec<Proposal>,
+    ) {
+        if self.replica.disk_space() == DiskSpace::Enough || !self.replica.is_leader() {
             return;
         }
         let refused = proposals.extract_if(.., |proposal| is_new_work(&proposal.command));
@@ -46,7 +49,7 @@ impl Node {
         if !numbers.is_empty() {
             let reason = ProposalRefusal::DiskFull;
             self.replica
-                .refuse(from, numbers, reason, &mut self.effects);
+                .refuse_proposals(from, numbers, reason, &mut self.effects);
         }
     }
 }

@@ -36,13 +36,13 @@ impl Outbox {
     /// Releases `output` once the data on which it depends is durable, at once or later. An output
     /// that already waits is not added again, because peers of a server with a slow disk repeat
     /// their requests.
-    pub(in crate::node) fn until(
+    pub(in crate::node) fn send_when_durable(
         &mut self,
         until: DurabilityBarrier,
         output: Output,
         out: &mut Vec<Output>,
     ) {
-        if self.waits(until, &output) {
+        if self.is_held(until, &output) {
             return;
         }
         if !self.is_durable(until) && self.held_count() >= HELD_OUTPUTS_MAX {
@@ -73,7 +73,7 @@ impl Outbox {
         }
     }
 
-    fn waits(&self, until: DurabilityBarrier, output: &Output) -> bool {
+    fn is_held(&self, until: DurabilityBarrier, output: &Output) -> bool {
         match until {
             DurabilityBarrier::Now => false,
             DurabilityBarrier::Record(record) => {
@@ -88,7 +88,7 @@ impl Outbox {
     }
 
     /// Releases the outputs that depend on records up to `through`, oldest first.
-    pub(in crate::node) fn durable(&mut self, through: RecordNo, out: &mut Vec<Output>) {
+    pub(in crate::node) fn on_records_durable(&mut self, through: RecordNo, out: &mut Vec<Output>) {
         assert!(through >= self.record, "what is durable stays durable");
         self.record = through;
         while let Some(first) = self.for_records.first_entry()
@@ -99,7 +99,7 @@ impl Outbox {
     }
 
     /// Releases the outputs that depend on promises up to `ballot`.
-    pub(in crate::node) fn promised(&mut self, ballot: Ballot, out: &mut Vec<Output>) {
+    pub(in crate::node) fn on_promise_durable(&mut self, ballot: Ballot, out: &mut Vec<Output>) {
         assert!(ballot >= self.promise, "a promise stays");
         self.promise = ballot;
         let is_durable = |(of, _): &mut (Ballot, Output)| *of <= ballot;

@@ -97,8 +97,8 @@ struct SnapshotRetry {
 
 /// The first pause after an own snapshot was not stored, and the longest one. Each attempt costs a
 /// sweep.
-const AGAIN_AFTER: Duration = Duration::from_secs(1);
-const AGAIN_AFTER_MAX: Duration = Duration::from_secs(64);
+const RETRY_DELAY: Duration = Duration::from_secs(1);
+const RETRY_DELAY_MAX: Duration = Duration::from_secs(64);
 
 /// The pause between two slices of a sweep, so that it takes at most half of the time.
 const SWEEP_PAUSE: Duration = Duration::from_millis(1);
@@ -118,7 +118,7 @@ impl Snapshots {
     }
 
     /// Slots up to here must not be read from the log.
-    pub(in crate::node) const fn floor(&self) -> Slot {
+    pub(in crate::node) const fn log_floor(&self) -> Slot {
         self.floor
     }
 
@@ -126,7 +126,7 @@ impl Snapshots {
     /// chunks.
     pub(in crate::node) fn wake_at(&self) -> Option<HostTime> {
         match &self.making {
-            SnapshotActivity::Own(sweep) => sweep.may_go_on().then_some(sweep.at),
+            SnapshotActivity::Own(sweep) => sweep.can_produce_chunk().then_some(sweep.at),
             SnapshotActivity::Nothing => self.missed.map(|missed| missed.again_at),
             SnapshotActivity::Received(_) | SnapshotActivity::Storing(_) => None,
         }
@@ -139,15 +139,15 @@ impl Snapshots {
         }
     }
 
-    fn miss(&mut self, now: HostTime) {
-        let wait = self.missed.map_or(AGAIN_AFTER, |missed| missed.next_wait);
+    fn schedule_retry(&mut self, now: HostTime) {
+        let wait = self.missed.map_or(RETRY_DELAY, |missed| missed.next_wait);
         self.missed = Some(SnapshotRetry {
             again_at: now.plus(wait),
-            next_wait: (wait * 2).min(AGAIN_AFTER_MAX),
+            next_wait: (wait * 2).min(RETRY_DELAY_MAX),
         });
     }
 
-    fn is_missed(&self, now: HostTime) -> bool {
+    fn is_retry_due(&self, now: HostTime) -> bool {
         self.missed.is_some_and(|missed| missed.again_at <= now)
     }
 
@@ -164,7 +164,7 @@ impl Snapshots {
 }
 
 impl SweepProgress {
-    fn may_go_on(&self) -> bool {
+    fn can_produce_chunk(&self) -> bool {
         let open = usize::try_from(self.chunks.saturating_sub(self.stored));
         open.is_ok_and(|open| open < SNAPSHOT_CHUNKS_OPEN)
     }
@@ -177,15 +177,15 @@ impl Node {
         let Some(due) = self.machine.snapshot_due() else {
             return;
         };
-        match self.machine.form() {
+        match self.machine.scope() {
             StateScope::Full if self.snapshots.is_idle() => self.open_snapshot(),
             StateScope::Full => {}
-            StateScope::Witness => self.replica.want_snapshot(due),
+            StateScope::Witness => self.replica.request_snapshot(due),
         }
     }
 
     fn open_snapshot(&mut self) {
-        self.machine.open_snapshot();
+        self.machine.begin_snapshot();
         self.levels.of_snapshot = self.machine.level();
         self.snapshots.making = SnapshotActivity::Own(SweepProgress {
             slot: self.machine.applied(),
@@ -196,19 +196,19 @@ impl Node {
     }
 
     /// Produces one slice of the sweep, if it is time.
-    pub(in crate::node) fn sweep(&mut self) {
-        let is_wanted = self.snapshots.is_missed(self.now) || !self.backups.is_empty();
+    pub(in crate::node) fn produce_snapshot_slice(&mut self) {
+        let is_wanted = self.snapshots.is_retry_due(self.now) || !self.backups.is_empty();
         if self.snapshots.is_idle() && (is_wanted || self.needs_snapshot_of_level()) {
             self.open_snapshot();
         }
         let SnapshotActivity::Own(sweep) = &mut self.snapshots.making else {
             return;
         };
-        if self.now < sweep.at || !sweep.may_go_on() {
+        if self.now < sweep.at || !sweep.can_produce_chunk() {
             return;
         }
         sweep.at = self.now.plus(SWEEP_PAUSE);
-        match self.machine.snapshot_slice(SNAPSHOT_SLICE_RECORDS) {
+        match self.machine.write_snapshot_slice(SNAPSHOT_SLICE_RECORDS) {
             None | Some(SnapshotSlice::More) => {}
             Some(SnapshotSlice::Chunk { slot, index, bytes }) => {
                 assert!(slot == sweep.slot, "the snapshot that was opened is swept");
@@ -229,7 +229,7 @@ impl Node {
     }
 
     /// The disk has stored a chunk, and has room for another one.
-    pub(in crate::node) fn chunk_stored(&mut self, slot: Slot, index: u32) {
+    pub(in crate::node) fn on_chunk_stored(&mut self, slot: Slot, index: u32) {
         let stored = index.saturating_add(1);
         match &mut self.snapshots.making {
             SnapshotActivity::Own(sweep) if sweep.slot == slot => {
@@ -246,9 +246,9 @@ impl Node {
     }
 
     /// Takes the next chunk of a peer's snapshot.
-    pub(in crate::node) fn receive(&mut self, chunk: FetchedChunk) {
+    pub(in crate::node) fn on_chunk_fetched(&mut self, chunk: FetchedChunk) {
         let (from, id, index, chunks) = (chunk.from, chunk.id, chunk.index, chunk.chunks);
-        if index == 0 && !self.begin_to_receive(id, from) {
+        if index == 0 && !self.begin_receiving_snapshot(id, from) {
             return;
         }
         if !matches!(self.snapshots.making, SnapshotActivity::Received(receiving) if receiving == id)
@@ -259,7 +259,7 @@ impl Node {
             id,
             limits: self.limits.machine,
             seed: self.seed,
-            form: self.machine.form(),
+            form: self.machine.scope(),
         };
         let out = &mut self.out;
         out.push(Output::SnapshotChunk {
@@ -275,7 +275,7 @@ impl Node {
         }
     }
 
-    fn begin_to_receive(&mut self, id: SnapshotId, from: NodeId) -> bool {
+    fn begin_receiving_snapshot(&mut self, id: SnapshotId, from: NodeId) -> bool {
         if matches!(
             self.snapshots.making,
             SnapshotActivity::Own(_) | SnapshotActivity::Storing(_)
@@ -283,21 +283,24 @@ impl Node {
             self.replica.postpone_snapshot(id); // one snapshot at a time
             return false;
         }
-        self.report(OperatorEvent::Fetching { id, from });
+        self.report_event(OperatorEvent::Fetching { id, from });
         self.snapshots.making = SnapshotActivity::Received(id);
         true
     }
 
     /// A received snapshot does not match its ID. Nothing of it was installed.
-    pub(in crate::node) fn snapshot_bad(&mut self, id: SnapshotId) {
-        if let Some(from) = self.stored(id).and_then(|storing| storing.from) {
+    pub(in crate::node) fn on_snapshot_invalid(&mut self, id: SnapshotId) {
+        if let Some(from) = self
+            .take_storing_snapshot(id)
+            .and_then(|storing| storing.from)
+        {
             self.replica.reject_snapshot(id);
-            self.report(OperatorEvent::BadSnapshot { id, from });
+            self.report_event(OperatorEvent::BadSnapshot { id, from });
         }
     }
 
     /// Abandons a peer's snapshot, because the log arrived first, or because no peer has the rest.
-    pub(in crate::node) fn abandon(&mut self, id: SnapshotId) {
+    pub(in crate::node) fn abandon_snapshot(&mut self, id: SnapshotId) {
         if matches!(self.snapshots.making, SnapshotActivity::Received(receiving) if receiving == id)
         {
             self.snapshots.making = SnapshotActivity::Nothing;
@@ -305,12 +308,12 @@ impl Node {
         }
     }
 
-    pub(in crate::node) fn snapshot_durable(
+    pub(in crate::node) fn on_snapshot_durable(
         &mut self,
         id: SnapshotId,
         received: Option<Box<Machine>>,
     ) {
-        let Some(storing) = self.stored(id) else {
+        let Some(storing) = self.take_storing_snapshot(id) else {
             return;
         };
         assert!(
@@ -322,19 +325,22 @@ impl Node {
         self.snapshots.missed = None;
         self.answer_backups(id);
         if let Some(machine) = received {
-            let membership = machine.shared().membership();
-            if self.replica.install(id, membership, &mut self.effects) {
-                return self.install(id, *machine);
+            let membership = machine.shared_config().membership();
+            if self
+                .replica
+                .install_snapshot(id, membership, &mut self.effects)
+            {
+                return self.install_snapshot(id, *machine);
             }
             self.out.push(Output::Retire(RetiredMachine::new(*machine)));
         }
-        if self.replica.space() != DiskSpace::Enough {
-            return self.truncate_to_newest();
+        if self.replica.disk_space() != DiskSpace::Enough {
+            return self.truncate_to_newest_snapshot();
         }
         // Keeps between one and two snapshot intervals of log. Followers that lag a little read it,
         // and those that lag more need it after the snapshot that they fetch.
         if let Some(snapshot) = before {
-            let pinned = self.replica.pinned();
+            let pinned = self.replica.pinned_snapshots();
             let pinned = pinned.first().map_or(snapshot.slot, |oldest| oldest.slot);
             // A peer's snapshot may be of a slot that is decided here but not applied yet.
             let upto = snapshot.slot.min(pinned).min(self.machine.applied());
@@ -344,7 +350,7 @@ impl Node {
 
     /// Truncates the log up to the newest snapshot, because disk space is short. Followers that lag
     /// must fetch the snapshot.
-    pub(in crate::node) fn truncate_to_newest(&mut self) {
+    pub(in crate::node) fn truncate_to_newest_snapshot(&mut self) {
         if let Some(snapshot) = self.snapshots.newest {
             let upto = snapshot.slot.min(self.machine.applied());
             self.out.push(Output::Truncate { upto, snapshot });
@@ -353,33 +359,33 @@ impl Node {
 
     /// The disk has lost a snapshot, or cannot read it. If it was the newest one, this server soon
     /// makes another, because the next start would find none.
-    pub(in crate::node) fn snapshot_lost(&mut self, id: SnapshotId) {
+    pub(in crate::node) fn on_snapshot_lost(&mut self, id: SnapshotId) {
         self.replica.on_snapshot_lost(id);
         if self.snapshots.newest == Some(id) {
             self.snapshots.newest = None;
-            match self.machine.form() {
+            match self.machine.scope() {
                 StateScope::Full => {
-                    self.snapshots.miss(self.now);
+                    self.snapshots.schedule_retry(self.now);
                     self.snapshots.retry_now(self.now);
                 }
-                StateScope::Witness => self.replica.want_snapshot(id.slot),
+                StateScope::Witness => self.replica.request_snapshot(id.slot),
             }
         }
     }
 
     /// The disk did not store a snapshot. The log was not truncated for it.
-    pub(in crate::node) fn snapshot_failed(&mut self, id: SnapshotId) {
-        if let Some(storing) = self.stored(id) {
+    pub(in crate::node) fn on_snapshot_failed(&mut self, id: SnapshotId) {
+        if let Some(storing) = self.take_storing_snapshot(id) {
             if storing.from.is_none() {
-                self.snapshots.miss(self.now);
+                self.snapshots.schedule_retry(self.now);
                 self.fail_backups(&Failure::DiskFull);
             }
             self.replica.reject_snapshot(id);
-            self.report(OperatorEvent::SnapshotFailed { id });
+            self.report_event(OperatorEvent::SnapshotFailed { id });
         }
     }
 
-    fn stored(&mut self, id: SnapshotId) -> Option<StoringSnapshot> {
+    fn take_storing_snapshot(&mut self, id: SnapshotId) -> Option<StoringSnapshot> {
         let SnapshotActivity::Storing(storing) = self.snapshots.making else {
             return None;
         };
@@ -389,7 +395,7 @@ impl Node {
     }
 
     /// Replaces the machine by the one of a snapshot. The log up to its slot no longer counts.
-    fn install(&mut self, id: SnapshotId, machine: Machine) {
+    fn install_snapshot(&mut self, id: SnapshotId, machine: Machine) {
         assert!(
             machine.applied() == id.slot,
             "a snapshot holds what its id says"
@@ -398,15 +404,15 @@ impl Node {
         self.levels.of_snapshot = machine.level();
         let before = core::mem::replace(&mut self.machine, machine);
         self.work
-            .on_machine_replaced(before.visits(), self.machine.visits());
+            .on_machine_replaced(before.total_visits(), self.machine.total_visits());
         self.checked_sessions = crate::node::CheckedSessions::default();
-        self.begin_digests();
+        self.reset_digests();
         self.out.push(Output::Retire(RetiredMachine::new(before)));
-        self.hear_applied();
+        self.notify_replica_applied();
         let (upto, snapshot) = (id.slot, id);
         self.out.push(Output::Truncate { upto, snapshot });
-        self.report(OperatorEvent::Installed { id });
-        self.settle_skipped();
+        self.report_event(OperatorEvent::Installed { id });
+        self.resolve_skipped_requests();
         self.answer_reads();
         self.check_all_watchers();
     }

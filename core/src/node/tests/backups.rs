@@ -1,6 +1,6 @@
 //! A server makes a snapshot for a backup.
 
-use super::snapshots::{follower, work};
+use super::snapshots::{acquire_locks, follower};
 use super::*;
 use crate::base::ids::SnapshotId;
 use crate::base::limits::BACKUPS_MAX;
@@ -11,8 +11,8 @@ fn world() -> World {
     world
 }
 
-fn ask(world: &mut World, node: u64) -> Tag {
-    world.ask(
+fn request_backup(world: &mut World, node: u64) -> Tag {
+    world.submit(
         node,
         RetryIdentity::None,
         ClientRequest::Read(Query::Snapshot),
@@ -30,12 +30,12 @@ fn saved(world: &World, tag: Tag) -> SnapshotId {
 fn a_backup_at_a_follower_that_lags_has_all_that_the_leader_answered() {
     let mut world = world();
     let (leader, follower) = (world.leader(), follower(&world));
-    let earlier = ask(&mut world, follower);
+    let earlier = request_backup(&mut world, follower);
     world.run(MS * 20);
     world.isolate(follower);
-    work(&mut world, leader, 0, 5);
+    acquire_locks(&mut world, leader, 0, 5);
     let answered = world.nodes[&leader].machine.applied();
-    let tag = ask(&mut world, follower);
+    let tag = request_backup(&mut world, follower);
     world.cut.clear();
     world.run(MS * 2000);
     let id = saved(&world, tag);
@@ -63,10 +63,10 @@ fn a_snapshot_that_began_before_the_request_is_not_its_answer() {
 #[test]
 fn an_idle_cluster_makes_no_second_snapshot() {
     let mut world = world();
-    let first = ask(&mut world, 1);
+    let first = request_backup(&mut world, 1);
     world.run(MS * 20);
     world.disks.get_mut(&1).unwrap().has_no_room = true;
-    let second = ask(&mut world, 1);
+    let second = request_backup(&mut world, 1);
     world.run(MS * 20);
     assert_eq!(saved(&world, first), saved(&world, second));
 }
@@ -75,7 +75,7 @@ fn an_idle_cluster_makes_no_second_snapshot() {
 fn a_full_disk_is_reported() {
     let mut world = world();
     world.disks.get_mut(&1).unwrap().has_no_room = true;
-    let tag = ask(&mut world, 1);
+    let tag = request_backup(&mut world, 1);
     world.run(MS * 20);
     assert_eq!(world.reply(tag), Some(&Reply::Failed(Failure::DiskFull)));
 }
@@ -90,7 +90,7 @@ fn a_server_that_is_cut_off_ends_a_backup_that_waits_for_its_disk() {
     let (conn, request) = (9, 9);
     let tag = Tag { conn, request };
     assert!(node.await_snapshot(tag));
-    node.tick_leader();
+    node.tick_leader_status();
     let reply = Reply::Failed(Failure::NoQuorum);
     assert_eq!(node.out, [Output::Reply { tag, reply }]);
 }
@@ -102,7 +102,7 @@ fn only_some_requests_wait_and_one_that_left_makes_room() {
     let tag = |request| Tag { conn: 9, request };
     assert!((0..BACKUPS_MAX as u64).all(|number| node.await_snapshot(tag(number))));
     assert!(!node.await_snapshot(tag(99)));
-    assert_eq!(node.backup(), Reply::Failed(Failure::Busy));
-    node.gone(tag(0), false);
+    assert_eq!(node.backup_reply(), Reply::Failed(Failure::Busy));
+    node.on_caller_disconnected(tag(0), false);
     assert!(node.await_snapshot(tag(99)));
 }

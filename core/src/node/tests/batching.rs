@@ -13,14 +13,14 @@ const STEP: Duration = Duration::from_micros(50);
 fn cluster(one_way: Duration) -> World {
     let mut world = World::new(3);
     (1..=3).for_each(|node| world.slow_disk(node, SYNC));
-    world.stretch(one_way);
+    world.set_link_latency(one_way);
     world.run(MS * 2000);
     assert_eq!(world.leader(), 1);
     world
 }
 
 /// Gives the leader so many requests in one round. Returns the last.
-fn ask(world: &mut World, count: usize) -> Tag {
+fn submit_batch(world: &mut World, count: usize) -> Tag {
     let mut last = None;
     for _ in 0..count {
         let (tag, input) = world.request(
@@ -46,11 +46,11 @@ fn await_answer(world: &mut World, tag: Tag) -> Duration {
 }
 
 /// The times of requests that come one after another, and how many of them `node` did not sync alone.
-fn cycles(world: &mut World, count: usize, node: u64) -> (Vec<Duration>, usize) {
+fn time_serial_requests(world: &mut World, count: usize, node: u64) -> (Vec<Duration>, usize) {
     let mut deferred = 0;
     let times = (0..count).map(|_| {
         let before = world.disks[&node].records.len();
-        let tag = ask(world, 1);
+        let tag = submit_batch(world, 1);
         let took = await_answer(world, tag);
         deferred += usize::from(world.disks[&node].records.len() == before);
         took
@@ -61,12 +61,12 @@ fn cycles(world: &mut World, count: usize, node: u64) -> (Vec<Duration>, usize) 
 #[test]
 fn only_the_follower_that_is_not_needed_syncs_in_batches_and_no_request_waits_for_it() {
     let mut world = cluster(NEAR);
-    assert_eq!(cycles(&mut world, 100, 2).1, 0);
-    let (times, deferred) = cycles(&mut world, 80, 3);
+    assert_eq!(time_serial_requests(&mut world, 100, 2).1, 0);
+    let (times, deferred) = time_serial_requests(&mut world, 80, 3);
     assert!(deferred >= 65, "{deferred}");
     assert!(times.iter().all(|took| *took == SYNC + NEAR * 2));
     world.run(MS * 6);
-    let (appended, durable) = world.nodes[&3].replica.records();
+    let (appended, durable) = world.nodes[&3].replica.record_progress();
     assert_eq!(appended, durable);
 }
 
@@ -79,9 +79,9 @@ fn that_follower_is_prompt_again_when_the_other_one_fails_or_slows_down() {
     ];
     for fault in faults {
         let mut world = cluster(NEAR);
-        assert!(cycles(&mut world, 100, 3).1 > 0);
+        assert!(time_serial_requests(&mut world, 100, 3).1 > 0);
         fault(&mut world);
-        let (times, _) = cycles(&mut world, 400, 3);
+        let (times, _) = time_serial_requests(&mut world, 400, 3);
         let late = times.iter().filter(|took| **took > SYNC + NEAR * 2);
         assert!(late.count() <= 20, "{times:?}");
         assert!(times.iter().all(|took| *took <= MS * 2), "{times:?}");
@@ -91,8 +91,8 @@ fn that_follower_is_prompt_again_when_the_other_one_fails_or_slows_down() {
 #[test]
 fn deferred_records_go_to_the_disk_in_the_round_in_which_it_is_reported_full() {
     let mut world = cluster(NEAR);
-    cycles(&mut world, 100, 3);
-    let is_deferring = (0..10).any(|_| cycles(&mut world, 1, 3).1 == 1);
+    time_serial_requests(&mut world, 100, 3);
+    let is_deferring = (0..10).any(|_| time_serial_requests(&mut world, 1, 3).1 == 1);
     assert!(is_deferring);
     let before = world.disks[&3].records.len();
     world.step(
@@ -106,10 +106,10 @@ fn deferred_records_go_to_the_disk_in_the_round_in_which_it_is_reported_full() {
 
 /// How long a request waits for its entry, if it comes when the leader has synced one of `before` commands.
 fn wait_for_entry(world: &mut World, before: usize) -> Duration {
-    ask(world, before);
+    submit_batch(world, before);
     world.run(SYNC);
     let (began, last) = (world.now, world.nodes[&1].replica.accepted());
-    ask(world, 1);
+    submit_batch(world, 1);
     while world.nodes[&1].replica.accepted() == last {
         assert!(world.now.since(began) < MS * 100, "it is proposed");
         world.run(STEP);
@@ -122,11 +122,11 @@ fn wait_for_entry(world: &mut World, before: usize) -> Duration {
 #[test]
 fn the_leader_gathers_only_under_load_and_for_near_followers() {
     let mut world = cluster(NEAR);
-    cycles(&mut world, 1, 1);
+    time_serial_requests(&mut world, 1, 1);
     assert_eq!(wait_for_entry(&mut world, 8), NEAR * 2);
     assert_eq!(wait_for_entry(&mut world, 1), Duration::ZERO);
-    world.stretch(MS);
-    cycles(&mut world, 64, 1);
+    world.set_link_latency(MS);
+    time_serial_requests(&mut world, 64, 1);
     assert_eq!(wait_for_entry(&mut world, 8), Duration::ZERO);
     assert_eq!(wait_for_entry(&mut cluster(MS * 5), 8), Duration::ZERO);
 }
@@ -134,7 +134,7 @@ fn the_leader_gathers_only_under_load_and_for_near_followers() {
 #[test]
 fn the_leader_stops_gathering_when_a_decision_is_late() {
     let mut world = cluster(NEAR);
-    cycles(&mut world, 1, 1);
-    world.stretch(MS * 20);
+    time_serial_requests(&mut world, 1, 1);
+    world.set_link_latency(MS * 20);
     assert_eq!(wait_for_entry(&mut world, 8), MS * 3 - SYNC);
 }

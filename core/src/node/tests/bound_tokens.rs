@@ -3,21 +3,21 @@
 use super::*;
 use crate::base::ids::{Fence, SessionId, TicketId};
 use crate::base::token::{PrivateKey, SignedAction};
-use crate::node::input::{Convert, Proof, Token, Verify, said};
+use crate::node::input::{Convert, Proof, Token, Verify, write_signing_text};
 use crate::node::output::Failure;
 use crate::protocol::command::Write;
 use crate::protocol::lock_set::Part;
 use crate::protocol::tags::Tags;
 use std::boxed::Box;
 
-fn is_bad(world: &mut World, ask: ClientRequest) -> bool {
-    let tag = world.ask(1, RetryIdentity::None, ask);
+fn is_bad_proof(world: &mut World, ask: ClientRequest) -> bool {
+    let tag = world.submit(1, RetryIdentity::None, ask);
     world.run(MS * 100);
     matches!(world.reply(tag), Some(Reply::Failed(Failure::BadProof)))
 }
 
 /// A client that has seen a signature can repeat the same request, and no other one.
-fn signs_what_is_asked(world: &mut World, bound: &Proof, key: &PrivateKey) {
+fn assert_signature_is_specific(world: &mut World, bound: &Proof, key: &PrivateKey) {
     let sent = |ttl_ms| ClientRequest::Renew {
         proof: bound
             .signed(key, SignedAction::Renew(Some(9_000)))
@@ -25,9 +25,9 @@ fn signs_what_is_asked(world: &mut World, bound: &Proof, key: &PrivateKey) {
         ttl_ms,
     };
     for other in [None, Some(500)] {
-        assert!(is_bad(world, sent(other)));
+        assert!(is_bad_proof(world, sent(other)));
     }
-    assert!(!is_bad(world, sent(Some(9_000))));
+    assert!(!is_bad_proof(world, sent(Some(9_000))));
     let ticket = TicketId::new;
     let hands_on = |to| ClientRequest::Transfer {
         proof: bound
@@ -35,9 +35,9 @@ fn signs_what_is_asked(world: &mut World, bound: &Proof, key: &PrivateKey) {
             .expect("it is not signed yet"),
         to: ticket(to),
     };
-    assert!(is_bad(world, hands_on(2)));
+    assert!(is_bad_proof(world, hands_on(2)));
     assert!(
-        !is_bad(world, hands_on(1)),
+        !is_bad_proof(world, hands_on(1)),
         "no claim waits, but it is signed"
     );
 }
@@ -46,7 +46,7 @@ fn signs_what_is_asked(world: &mut World, bound: &Proof, key: &PrivateKey) {
 fn a_bound_token_needs_a_signature_for_what_is_done() {
     let mut world = World::new(1);
     world.run(MS * 100);
-    let tag = world.ask(1, RetryIdentity::None, acquire("a", 0));
+    let tag = world.submit(1, RetryIdentity::None, acquire("a", 0));
     world.run(MS * 100);
     let Some(Reply::Decided {
         answer: Answer::Granted(grant),
@@ -68,42 +68,45 @@ fn a_bound_token_needs_a_signature_for_what_is_done() {
     let release = |proof: &Proof, by: &PrivateKey, act| {
         ClientRequest::release(proof.signed(by, act).expect("it is not signed yet"))
     };
-    assert!(is_bad(&mut world, ClientRequest::release(bound.clone())));
-    assert!(is_bad(
+    assert!(is_bad_proof(
+        &mut world,
+        ClientRequest::release(bound.clone())
+    ));
+    assert!(is_bad_proof(
         &mut world,
         release(&bound, &key, SignedAction::Renew(None))
     ));
-    assert!(is_bad(
+    assert!(is_bad_proof(
         &mut world,
         release(&bound, &other, SignedAction::Release { all: false })
     ));
     let mut of_other_grant = bound.clone();
     of_other_grant.fence = Fence::new(grant.fence.get() + 1);
-    assert!(is_bad(
+    assert!(is_bad_proof(
         &mut world,
         release(&of_other_grant, &key, SignedAction::Release { all: false })
     ));
 
     // A third party learns whether the token is bound to that key.
     let mut verify = Verify::from(bound.clone());
-    assert!(is_bad(
+    assert!(is_bad_proof(
         &mut world,
         ClientRequest::Read(Query::Verify(verify.clone()))
     ));
     verify.bound = Some(other.public());
-    assert!(is_bad(
+    assert!(is_bad_proof(
         &mut world,
         ClientRequest::Read(Query::Verify(verify.clone()))
     ));
     verify.bound = Some(key.public());
-    assert!(!is_bad(
+    assert!(!is_bad_proof(
         &mut world,
         ClientRequest::Read(Query::Verify(verify))
     ));
 
-    signs_what_is_asked(&mut world, &bound, &key);
+    assert_signature_is_specific(&mut world, &bound, &key);
 
-    let tag = world.ask(
+    let tag = world.submit(
         1,
         RetryIdentity::None,
         release(&bound, &key, SignedAction::Release { all: false }),
@@ -113,7 +116,7 @@ fn a_bound_token_needs_a_signature_for_what_is_done() {
     assert!(matches!(released, Answer::Released { already: false, .. }));
     // A client that signs all its requests also signs for a token that is not bound.
     let plain = release(&proof(token), &key, SignedAction::Release { all: false });
-    assert!(!is_bad(&mut world, plain));
+    assert!(!is_bad_proof(&mut world, plain));
 }
 
 /// Wrong proofs are reported to the operator, once per second.
@@ -121,7 +124,7 @@ fn a_bound_token_needs_a_signature_for_what_is_done() {
 fn wrong_proofs_are_reported_to_the_operator() {
     let mut world = World::new(1);
     world.run(MS * 100);
-    let tag = world.ask(1, RetryIdentity::None, acquire("a", 0));
+    let tag = world.submit(1, RetryIdentity::None, acquire("a", 0));
     world.run(MS * 100);
     let Answer::Granted(grant) = world.answer(tag).clone() else {
         panic!("it is free");
@@ -142,10 +145,10 @@ fn wrong_proofs_are_reported_to_the_operator() {
         },
     ];
     for guess in guesses {
-        assert!(is_bad(&mut world, guess));
+        assert!(is_bad_proof(&mut world, guess));
     }
     world.run(MS * 600);
-    assert!(is_bad(&mut world, ClientRequest::release(proof)));
+    assert!(is_bad_proof(&mut world, ClientRequest::release(proof)));
     let told = world.notes.iter().filter_map(|(_, note)| match note {
         OperatorEvent::WrongProof { times, .. } => Some(*times),
         _ => None,
@@ -177,5 +180,8 @@ fn every_field_of_a_write_and_a_conversion_is_signed() {
         taints: Tags::from_text(r#"{broken="fan"}"#).ok(),
         ..Write::on(Key::from_path("a").unwrap())
     };
-    assert_eq!(said(&write), r#"value=3130 taints={broken="fan"}"#);
+    assert_eq!(
+        write_signing_text(&write),
+        r#"value=3130 taints={broken="fan"}"#
+    );
 }

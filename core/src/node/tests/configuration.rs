@@ -28,21 +28,21 @@ fn cluster() -> World {
 #[test]
 fn a_change_is_told_once_on_every_server() {
     let mut world = cluster();
-    let tag = world.ask(2, RetryIdentity::None, policy(0, 2));
+    let tag = world.submit(2, RetryIdentity::None, policy(0, 2));
     world.run(MS * 100);
     let Answer::Configured { mark } = world.answer(tag).clone() else {
         panic!("{:?}", world.answer(tag));
     };
     let told = world.configured.iter();
     let mut told: Vec<_> = told
-        .map(|(node, config)| (*node, config.shared().mark()))
+        .map(|(node, config)| (*node, config.shared().version()))
         .collect();
     told.sort_unstable_by_key(|(node, _)| *node);
     assert_eq!(told, [(1, mark), (2, mark), (3, mark)]);
-    let tag = world.ask(3, RetryIdentity::None, ClientRequest::Read(Query::Config));
+    let tag = world.submit(3, RetryIdentity::None, ClientRequest::Read(Query::Config));
     world.run(MS * 100);
     match world.reply(tag) {
-        Some(Reply::Config { shared, .. }) => assert_eq!(shared.mark(), mark),
+        Some(Reply::Config { shared, .. }) => assert_eq!(shared.version(), mark),
         other => panic!("{other:?}"),
     }
 }
@@ -51,7 +51,7 @@ fn a_change_is_told_once_on_every_server() {
 fn of_two_operators_one_is_late() {
     let mut world = cluster();
     let [first, second] =
-        [1, 2].map(|node: u64| world.ask(node, RetryIdentity::None, policy(0, node as u8)));
+        [1, 2].map(|node: u64| world.submit(node, RetryIdentity::None, policy(0, node as u8)));
     world.run(MS * 100);
     let answers = [first, second].map(|tag| world.answer(tag).clone());
     let made = answers
@@ -73,10 +73,10 @@ fn a_zone_begins_so_much_in_a_second_at_each_server_and_goes_on_with_what_it_has
             rate: core::num::NonZeroU32::new(2),
         },
     }));
-    world.ask(1, RetryIdentity::None, rate);
+    world.submit(1, RetryIdentity::None, rate);
     world.run(MS * 100);
     let mut take = |node, path: &str| {
-        let tag = world.ask(node, RetryIdentity::None, acquire(path, 0));
+        let tag = world.submit(node, RetryIdentity::None, acquire(path, 0));
         world.run(MS * 20);
         match world.reply(tag) {
             Some(Reply::Decided { .. }) => true,
@@ -88,14 +88,14 @@ fn a_zone_begins_so_much_in_a_second_at_each_server_and_goes_on_with_what_it_has
     assert_eq!(taken, [true, true, false]);
     assert!(take(2, "c"));
     let key = Key::from_path("a").unwrap();
-    let seen = world.ask(
+    let seen = world.submit(
         1,
         RetryIdentity::None,
         ClientRequest::Read(Query::Inspect { key }),
     );
     world.run(MS * 500);
     assert!(matches!(world.reply(seen), Some(Reply::Lock { .. })));
-    let later = world.ask(1, RetryIdentity::None, acquire("d", 0));
+    let later = world.submit(1, RetryIdentity::None, acquire("d", 0));
     world.run(MS * 20);
     assert!(matches!(world.answer(later), Answer::Granted(_)));
 }
@@ -103,14 +103,14 @@ fn a_zone_begins_so_much_in_a_second_at_each_server_and_goes_on_with_what_it_has
 #[test]
 fn a_server_that_hears_too_few_members_takes_no_new_work_but_operators() {
     let mut world = cluster();
-    world.ask(1, RetryIdentity::None, policy(0, 3));
+    world.submit(1, RetryIdentity::None, policy(0, 3));
     let open = ClientRequest::OpenSession {
         ttl_ms: 10_000,
         identifier: Bytes::new(),
         threads: false,
         grace_ms: None,
     };
-    let tag = world.ask(1, RetryIdentity::None, open);
+    let tag = world.submit(1, RetryIdentity::None, open);
     world.run(MS * 100);
     let Answer::SessionOpened { session, .. } = *world.answer(tag) else {
         panic!("{:?}", world.answer(tag));
@@ -118,21 +118,26 @@ fn a_server_that_hears_too_few_members_takes_no_new_work_but_operators() {
     world.isolate(3);
     world.run(MS * 600);
     // Agreed time goes on, so clients must be able to keep their grants alive.
-    let tag = world.ask(1, RetryIdentity::None, ClientRequest::KeepAlive { session });
+    let tag = world.submit(1, RetryIdentity::None, ClientRequest::KeepAlive { session });
     world.run(MS * 100);
     assert!(matches!(world.answer(tag), Answer::KeptAlive { .. }));
-    let tag = world.ask(1, RetryIdentity::None, acquire("a", 0));
+    let tag = world.submit(1, RetryIdentity::None, acquire("a", 0));
     let alone = NotReady::Alone {
         members: 2,
         wanted: 3,
     };
     let refused = Some(&Reply::Failed(Failure::NotReady(alone)));
     assert_eq!(world.reply(tag), refused);
-    let change = world.nodes[&1].view().machine.shared().mark().change;
-    let tag = world.ask(1, RetryIdentity::None, policy(change.get(), 2));
+    let change = world.nodes[&1]
+        .view()
+        .machine
+        .shared_config()
+        .version()
+        .change;
+    let tag = world.submit(1, RetryIdentity::None, policy(change.get(), 2));
     world.run(MS * 100);
     assert!(matches!(world.answer(tag), Answer::Configured { .. }));
-    let tag = world.ask(1, RetryIdentity::None, acquire("a", 0));
+    let tag = world.submit(1, RetryIdentity::None, acquire("a", 0));
     world.run(MS * 100);
     assert!(matches!(world.answer(tag), Answer::Granted(_)));
 }
@@ -140,9 +145,9 @@ fn a_server_that_hears_too_few_members_takes_no_new_work_but_operators() {
 #[test]
 fn a_draining_server_answers_its_clients_and_takes_no_more() {
     let mut world = cluster();
-    let before = world.ask(2, RetryIdentity::None, acquire("a", 0));
+    let before = world.submit(2, RetryIdentity::None, acquire("a", 0));
     world.step(2, Input::Stop);
-    let after = world.ask(2, RetryIdentity::None, acquire("b", 0));
+    let after = world.submit(2, RetryIdentity::None, acquire("b", 0));
     world.run(MS * 100);
     assert!(matches!(world.answer(before), Answer::Granted(_)));
     let draining = Reply::Failed(Failure::NotReady(NotReady::Draining));
@@ -153,7 +158,7 @@ fn a_draining_server_answers_its_clients_and_takes_no_more() {
 fn an_operator_chooses_the_leader() {
     let mut world = cluster();
     let to = Some(NodeId::new(3));
-    let tag = world.ask(
+    let tag = world.submit(
         2,
         RetryIdentity::None,
         ClientRequest::Admin(Admin::HandOver { to }),
@@ -166,16 +171,19 @@ fn an_operator_chooses_the_leader() {
 #[test]
 fn a_restarted_server_has_the_configuration_again() {
     let mut world = cluster();
-    world.ask(1, RetryIdentity::None, policy(0, 2));
+    world.submit(1, RetryIdentity::None, policy(0, 2));
     world.run(MS * 100);
-    let mark = world.nodes[&1].view().machine.shared().mark();
+    let mark = world.nodes[&1].view().machine.shared_config().version();
     world.configured.clear();
     world.start(3);
     world.run(MS * 200);
-    assert_eq!(world.nodes[&3].view().machine.shared().mark(), mark);
+    assert_eq!(
+        world.nodes[&3].view().machine.shared_config().version(),
+        mark
+    );
     let told = world
         .configured
         .iter()
-        .map(|(node, config)| (*node, config.shared().mark()));
+        .map(|(node, config)| (*node, config.shared().version()));
     assert_eq!(told.collect::<Vec<_>>(), [(3, mark)]);
 }

@@ -1,35 +1,35 @@
 //! Full disks: which requests are refused, which servers go on, and how the state ends by itself.
 
-use super::snapshots::{applied, follower, forgetful, release_of, work};
+use super::snapshots::{acquire_locks, applied, cluster_without_log_cache, follower, release_of};
 use super::*;
 use crate::node::input::DiskSpace;
 
 const FULL: Reply = Reply::Failed(Failure::DiskFull);
 
 impl World {
-    fn space(&mut self, node: u64, space: DiskSpace) {
+    fn report_disk_space(&mut self, node: u64, space: DiskSpace) {
         self.step(node, Input::Space { space });
     }
 
     /// The disk of the node is full. Records from now on wait for space.
-    fn fill(&mut self, node: u64) {
+    fn fill_disk(&mut self, node: u64) {
         self.hung = Some(node);
-        self.space(node, DiskSpace::Full);
+        self.report_disk_space(node, DiskSpace::Full);
     }
 
     /// Records that waited for space are durable now.
-    fn make_room(&mut self, node: u64) {
+    fn free_disk_space(&mut self, node: u64) {
         self.hung = None;
-        let through = self.nodes[&node].replica.records().0;
+        let through = self.nodes[&node].replica.record_progress().0;
         self.step(node, Input::Durable { through });
-        self.space(node, DiskSpace::Enough);
+        self.report_disk_space(node, DiskSpace::Enough);
     }
 
-    fn records(&self, node: u64) -> usize {
+    fn record_count(&self, node: u64) -> usize {
         self.disks[&node].records.len()
     }
 
-    fn oldest(&self, node: u64) -> Slot {
+    fn oldest_slot(&self, node: u64) -> Slot {
         let slots = self.disks[&node].records.iter();
         let slot = |record: &Record| match record {
             Record::Accepted { slot, .. } | Record::Decided { slot, .. } => Some(*slot),
@@ -44,47 +44,47 @@ fn a_low_leader_refuses_what_is_new_and_does_what_was_begun() {
     let mut world = World::new(3);
     world.run(MS * 500);
     let (leader, other) = (world.leader(), follower(&world));
-    let held = world.ask(other, RetryIdentity::None, acquire("held", 0));
+    let held = world.submit(other, RetryIdentity::None, acquire("held", 0));
     world.run(MS * 20);
-    world.space(leader, DiskSpace::Low);
-    let (before, release) = (world.records(leader), release_of(&world, held));
-    let asked = world.ask(other, RetryIdentity::None, acquire("new", 0));
+    world.report_disk_space(leader, DiskSpace::Low);
+    let (before, release) = (world.record_count(leader), release_of(&world, held));
+    let asked = world.submit(other, RetryIdentity::None, acquire("new", 0));
     assert_eq!(world.reply(asked), Some(&FULL), "forwarded, and refused");
-    let asked = world.ask(leader, RetryIdentity::None, acquire("new", 0));
+    let asked = world.submit(leader, RetryIdentity::None, acquire("new", 0));
     assert_eq!(world.reply(asked), Some(&FULL));
-    assert_eq!(world.records(leader), before, "before it was appended");
-    let asked = world.ask(other, RetryIdentity::None, release);
+    assert_eq!(world.record_count(leader), before, "before it was appended");
+    let asked = world.submit(other, RetryIdentity::None, release);
     world.run(MS * 20);
     assert!(matches!(world.answer(asked), Answer::Released { .. }));
     // Another server that has space soon leads.
     world.run(MS * 600);
     assert_ne!(world.leader(), leader);
-    let asked = world.ask(other, RetryIdentity::None, acquire("new", 0));
+    let asked = world.submit(other, RetryIdentity::None, acquire("new", 0));
     world.run(MS * 20);
     assert!(matches!(world.answer(asked), Answer::Granted(_)));
 }
 
 #[test]
 fn a_full_follower_accepts_nothing_and_catches_up_once_there_is_room() {
-    let mut world = forgetful(CatchUpBudget::default());
+    let mut world = cluster_without_log_cache(CatchUpBudget::default());
     let (leader, full) = (world.leader(), follower(&world));
-    world.fill(full);
-    let before = world.records(full);
-    work(&mut world, leader, 0, 60);
+    world.fill_disk(full);
+    let before = world.record_count(full);
+    acquire_locks(&mut world, leader, 0, 60);
     assert_eq!(world.leader(), leader, "the others are a quorum");
-    assert_eq!(world.records(full), before, "it asked for no room");
-    let asked = world.ask(full, RetryIdentity::None, acquire("at the full one", 0));
+    assert_eq!(world.record_count(full), before, "it asked for no room");
+    let asked = world.submit(full, RetryIdentity::None, acquire("at the full one", 0));
     assert_eq!(world.reply(asked), Some(&FULL));
     world.run(MS * 3000);
-    assert_eq!(world.records(full), before);
+    assert_eq!(world.record_count(full), before);
 
-    world.make_room(full);
+    world.free_disk_space(full);
     world.run(MS * 500);
     assert_eq!(applied(&world, full), applied(&world, leader));
     // The vote of the server counts again.
     let third = 6 - leader - full;
     world.isolate(third);
-    let asked = world.ask(full, RetryIdentity::None, acquire("later", 0));
+    let asked = world.submit(full, RetryIdentity::None, acquire("later", 0));
     world.run(MS * 20);
     assert!(matches!(world.answer(asked), Answer::Granted(_)));
 }
@@ -94,14 +94,14 @@ fn a_full_leader_stops_leading_and_a_full_server_is_not_elected() {
     let mut world = World::new(3);
     world.run(MS * 500);
     let leader = world.leader();
-    world.fill(leader);
+    world.fill_disk(leader);
     world.run(MS * 1000);
     let second = world.leader();
     assert_ne!(second, leader);
     world.isolate(second);
     world.run(MS * 3000);
     assert_eq!(world.leaders(), [], "one is cut off and one is full");
-    world.make_room(leader);
+    world.free_disk_space(leader);
     world.run(MS * 1000);
     assert_ne!(world.leader(), second);
 }
@@ -110,24 +110,24 @@ fn a_full_leader_stops_leading_and_a_full_server_is_not_elected() {
 fn a_full_cluster_refuses_everything_and_goes_on_when_there_is_room() {
     let mut world = World::new(1);
     world.run(MS * 50);
-    world.fill(1);
-    let asked = world.ask(1, RetryIdentity::None, acquire("a", 0));
+    world.fill_disk(1);
+    let asked = world.submit(1, RetryIdentity::None, acquire("a", 0));
     assert_eq!(world.reply(asked), Some(&FULL));
     world.run(MS * 5000);
     assert_eq!((world.halts.len(), world.reply(asked)), (0, Some(&FULL)));
-    world.make_room(1);
+    world.free_disk_space(1);
     world.run(MS * 50);
-    let asked = world.ask(1, RetryIdentity::None, acquire("a", 0));
+    let asked = world.submit(1, RetryIdentity::None, acquire("a", 0));
     world.run(MS * 50);
     assert!(matches!(world.answer(asked), Answer::Granted(_)));
 }
 
 #[test]
 fn a_snapshot_that_was_given_up_is_tried_again() {
-    let mut world = forgetful(CatchUpBudget::default());
+    let mut world = cluster_without_log_cache(CatchUpBudget::default());
     let leader = world.leader();
     world.disks.get_mut(&leader).unwrap().has_no_room = true;
-    work(&mut world, leader, 0, 30);
+    acquire_locks(&mut world, leader, 0, 30);
     let tried = world.disks[&leader].given_up;
     assert!(tried > 0 && world.disks[&leader].snapshots.is_empty());
     // No request comes, and no snapshot is due. Only time triggers the attempts, with growing
@@ -137,7 +137,7 @@ fn a_snapshot_that_was_given_up_is_tried_again() {
     assert!((4..=8).contains(&tries), "in a minute: {tries}");
 
     world.disks.get_mut(&leader).unwrap().has_no_room = false;
-    world.space(leader, DiskSpace::Enough);
+    world.report_disk_space(leader, DiskSpace::Enough);
     world.run(MS * 50);
     let newest = world.disks[&leader].snapshots.last_key_value().unwrap().0;
     assert_eq!(
@@ -152,18 +152,25 @@ fn a_snapshot_that_was_given_up_is_tried_again() {
 
 #[test]
 fn a_low_server_truncates_to_its_newest_snapshot() {
-    let mut world = forgetful(CatchUpBudget::default());
+    let mut world = cluster_without_log_cache(CatchUpBudget::default());
     let (leader, low) = (world.leader(), follower(&world));
-    work(&mut world, leader, 0, 60);
+    acquire_locks(&mut world, leader, 0, 60);
     let newest = |world: &World| world.disks[&low].snapshots.last_key_value().unwrap().0.slot;
-    assert!(world.oldest(low) < newest(&world), "laggards find some log");
-    world.space(low, DiskSpace::Low);
-    assert_eq!(world.oldest(low), newest(&world).next());
+    assert!(
+        world.oldest_slot(low) < newest(&world),
+        "laggards find some log"
+    );
+    world.report_disk_space(low, DiskSpace::Low);
+    assert_eq!(world.oldest_slot(low), newest(&world).next());
     let before = newest(&world);
     let mut from = 100;
     while newest(&world) == before {
-        work(&mut world, leader, from, 1);
+        acquire_locks(&mut world, leader, from, 1);
         from += 1;
     }
-    assert_eq!(world.oldest(low), newest(&world).next(), "and goes on so");
+    assert_eq!(
+        world.oldest_slot(low),
+        newest(&world).next(),
+        "and goes on so"
+    );
 }

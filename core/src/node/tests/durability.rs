@@ -20,7 +20,7 @@ fn alone() -> (World, Vec<Output>) {
     (world, Vec::new())
 }
 
-fn hear(world: &mut World, from: u64, message: Message) -> Vec<Output> {
+fn receive(world: &mut World, from: u64, message: Message) -> Vec<Output> {
     let mut out = Vec::new();
     let (now, boot) = (world.now, Boot::new(1));
     let node = world.nodes.get_mut(&1).unwrap();
@@ -37,14 +37,14 @@ fn hear(world: &mut World, from: u64, message: Message) -> Vec<Output> {
     out
 }
 
-fn give(world: &mut World, input: Input) -> Vec<Output> {
+fn step_node(world: &mut World, input: Input) -> Vec<Output> {
     let mut out = Vec::new();
     let now = world.now;
     world.nodes.get_mut(&1).unwrap().step(now, input, &mut out);
     out
 }
 
-fn says(out: &[Output], test: impl Fn(&Message) -> bool) -> usize {
+fn count_sent(out: &[Output], test: impl Fn(&Message) -> bool) -> usize {
     let said = |output: &&Output| matches!(output, Output::Send { message, .. } if test(message));
     out.iter().filter(said).count()
 }
@@ -78,7 +78,7 @@ fn accept(round: u64, first: u64, entries: Vec<Entry>, commit: u64) -> Message {
 /// Server 1 after a durable promise for round 1 of server 2.
 fn promised() -> World {
     let (mut world, _) = alone();
-    hear(
+    receive(
         &mut world,
         2,
         Message::Prepare {
@@ -87,7 +87,7 @@ fn promised() -> World {
             goes_on: false,
         },
     );
-    give(
+    step_node(
         &mut world,
         Input::Promised {
             ballot: ballot(1, 2),
@@ -99,7 +99,7 @@ fn promised() -> World {
 #[test]
 fn a_promise_waits_for_the_superblock() {
     let (mut world, _) = alone();
-    let out = hear(
+    let out = receive(
         &mut world,
         2,
         Message::Prepare {
@@ -112,20 +112,20 @@ fn a_promise_waits_for_the_superblock() {
         ballot: ballot(1, 2),
         membership: None,
     }));
-    assert_eq!(says(&out, is_promise), 0, "it is not on disk yet");
-    let out = give(
+    assert_eq!(count_sent(&out, is_promise), 0, "it is not on disk yet");
+    let out = step_node(
         &mut world,
         Input::Promised {
             ballot: ballot(1, 2),
         },
     );
-    assert_eq!(says(&out, is_promise), 1, "now it is");
+    assert_eq!(count_sent(&out, is_promise), 1, "now it is");
 }
 
 #[test]
 fn one_superblock_write_is_under_way_at_a_time() {
     let (mut world, _) = alone();
-    hear(
+    receive(
         &mut world,
         2,
         Message::Prepare {
@@ -134,7 +134,7 @@ fn one_superblock_write_is_under_way_at_a_time() {
             goes_on: false,
         },
     );
-    let out = hear(
+    let out = receive(
         &mut world,
         3,
         Message::Prepare {
@@ -148,13 +148,13 @@ fn one_superblock_write_is_under_way_at_a_time() {
             .any(|output| matches!(output, Output::Promise { .. })),
         "rule 4"
     );
-    give(
+    step_node(
         &mut world,
         Input::Promised {
             ballot: ballot(1, 2),
         },
     );
-    let out = hear(
+    let out = receive(
         &mut world,
         3,
         Message::Prepare {
@@ -175,7 +175,7 @@ fn one_superblock_write_is_under_way_at_a_time() {
 #[test]
 fn a_lower_ballot_is_refused() {
     let mut world = promised();
-    let out = hear(
+    let out = receive(
         &mut world,
         3,
         Message::Prepare {
@@ -184,9 +184,9 @@ fn a_lower_ballot_is_refused() {
             goes_on: false,
         },
     );
-    assert_eq!(says(&out, is_promise), 0);
+    assert_eq!(count_sent(&out, is_promise), 0);
     assert_eq!(
-        says(&out, |message| matches!(message, Message::Nack { .. })),
+        count_sent(&out, |message| matches!(message, Message::Nack { .. })),
         1
     );
 }
@@ -194,7 +194,7 @@ fn a_lower_ballot_is_refused() {
 #[test]
 fn an_accept_waits_for_its_record() {
     let mut world = promised();
-    let out = hear(
+    let out = receive(
         &mut world,
         2,
         accept(1, 1, alloc::vec![entry("a"), entry("b")], 0),
@@ -204,27 +204,31 @@ fn an_accept_waits_for_its_record() {
         .filter(|output| matches!(output, Output::Append { .. }))
         .count();
     assert_eq!(appends, 2);
-    assert_eq!(says(&out, is_accepted), 0);
-    let out = give(
+    assert_eq!(count_sent(&out, is_accepted), 0);
+    let out = step_node(
         &mut world,
         Input::Durable {
             through: RecordNo::new(1),
         },
     );
-    assert_eq!(says(&out, is_accepted), 0, "half of it is not all of it");
-    let out = give(
+    assert_eq!(
+        count_sent(&out, is_accepted),
+        0,
+        "half of it is not all of it"
+    );
+    let out = step_node(
         &mut world,
         Input::Durable {
             through: RecordNo::new(2),
         },
     );
-    assert_eq!(says(&out, is_accepted), 1);
+    assert_eq!(count_sent(&out, is_accepted), 1);
 }
 
 #[test]
 fn nothing_is_accepted_before_its_promise_is_durable() {
     let (mut world, _) = alone();
-    let out = hear(&mut world, 2, accept(1, 1, alloc::vec![entry("a")], 0));
+    let out = receive(&mut world, 2, accept(1, 1, alloc::vec![entry("a")], 0));
     assert!(out.contains(&Output::Promise {
         ballot: ballot(1, 2),
         membership: None,
@@ -240,21 +244,21 @@ fn nothing_is_accepted_before_its_promise_is_durable() {
 fn a_hole_is_not_accepted_over() {
     let mut world = promised();
     world.now = world.now.plus(MS * 50); // refusals of the same kind are not repeated at once
-    let out = hear(&mut world, 2, accept(1, 2, alloc::vec![entry("b")], 0));
+    let out = receive(&mut world, 2, accept(1, 2, alloc::vec![entry("b")], 0));
     assert!(
         !out.iter()
             .any(|output| matches!(output, Output::Append { .. }))
     );
     let wants =
         |message: &Message| matches!(message, Message::Nack { want, .. } if want.get() == 1);
-    assert_eq!(says(&out, wants), 1);
+    assert_eq!(count_sent(&out, wants), 1);
 }
 
 #[test]
 fn a_watermark_decides_only_what_was_accepted_at_its_ballot() {
     let mut world = promised();
-    hear(&mut world, 2, accept(1, 1, alloc::vec![entry("old")], 0));
-    hear(
+    receive(&mut world, 2, accept(1, 1, alloc::vec![entry("old")], 0));
+    receive(
         &mut world,
         2,
         Message::Prepare {
@@ -263,13 +267,13 @@ fn a_watermark_decides_only_what_was_accepted_at_its_ballot() {
             goes_on: false,
         },
     );
-    give(
+    step_node(
         &mut world,
         Input::Promised {
             ballot: ballot(2, 2),
         },
     );
-    hear(
+    receive(
         &mut world,
         2,
         Message::Accept {
@@ -285,15 +289,15 @@ fn a_watermark_decides_only_what_was_accepted_at_its_ballot() {
         Slot::new(0),
         "slot 1 holds another ballot's value"
     );
-    hear(&mut world, 2, accept(2, 1, alloc::vec![entry("new")], 1));
+    receive(&mut world, 2, accept(2, 1, alloc::vec![entry("new")], 1));
     assert_eq!(world.nodes[&1].view().decided, Slot::new(1));
 }
 
 #[test]
 fn two_values_for_one_ballot_stop_the_server() {
     let mut world = promised();
-    hear(&mut world, 2, accept(1, 1, alloc::vec![entry("a")], 0));
-    let out = hear(&mut world, 2, accept(1, 1, alloc::vec![entry("b")], 0));
+    receive(&mut world, 2, accept(1, 1, alloc::vec![entry("a")], 0));
+    let out = receive(&mut world, 2, accept(1, 1, alloc::vec![entry("b")], 0));
     let halted = |output: &Output| matches!(output, Output::Halt { reason: HaltReason::TwoValues { slot, .. } } if slot.get() == 1);
     assert!(out.iter().any(halted));
     assert_eq!(world.nodes[&1].wake_at(), None, "it does nothing more");
@@ -311,7 +315,7 @@ fn a_late_frame_of_an_earlier_boot_is_not_heard() {
         message: Message::ReadIndex { nonce: 1 },
     };
     node.step(now, newer, &mut out);
-    let out = hear(&mut world, 2, accept(1, 1, alloc::vec![entry("a")], 0));
+    let out = receive(&mut world, 2, accept(1, 1, alloc::vec![entry("a")], 0));
     assert!(out.is_empty(), "{out:?}");
 }
 
@@ -321,7 +325,7 @@ fn a_leader_counts_itself_only_after_its_own_sync() {
     let mut records = 0;
     let mut inputs = alloc::vec![Input::Tick];
     while let Some(input) = inputs.pop() {
-        for output in give(&mut world, input) {
+        for output in step_node(&mut world, input) {
             match output {
                 Output::Promise { ballot, .. } => inputs.push(Input::Promised { ballot }),
                 Output::Append { number, .. } => records = number.get(),
@@ -329,7 +333,7 @@ fn a_leader_counts_itself_only_after_its_own_sync() {
             }
         }
     }
-    give(&mut world, Input::Flush);
+    step_node(&mut world, Input::Flush);
     assert_eq!(world.nodes[&1].view().role, "leader");
     assert!(records > 0);
     assert_eq!(
@@ -337,13 +341,13 @@ fn a_leader_counts_itself_only_after_its_own_sync() {
         Slot::new(0),
         "not synced, not decided"
     );
-    give(
+    step_node(
         &mut world,
         Input::Durable {
             through: RecordNo::new(records),
         },
     );
-    give(&mut world, Input::Flush);
+    step_node(&mut world, Input::Flush);
     assert_eq!(world.nodes[&1].view().decided, Slot::new(1));
 }
 
@@ -360,7 +364,7 @@ fn an_idle_cluster_writes_almost_nothing() {
     if let ClientRequest::Acquire(acquire) = &mut ask {
         acquire.life = Lifetime::Lease { ttl_ms: 3_600_000 };
     }
-    world.ask(1, RetryIdentity::None, ask);
+    world.submit(1, RetryIdentity::None, ask);
     world.run(MS * 1000);
     let before = decided(&world);
     world.run(MS * 60_000);

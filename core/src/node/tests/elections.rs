@@ -112,7 +112,7 @@ fn a_restart_under_the_same_leader_is_no_loss() {
     world.isolate(third);
     let before = world.nodes[&leader].view().decided;
     world.run(Duration::from_secs(2));
-    let tag = world.ask(leader, RetryIdentity::None, acquire("a", 0));
+    let tag = world.submit(leader, RetryIdentity::None, acquire("a", 0));
     world.run(Duration::from_secs(1));
     assert!(world.nodes[&leader].view().decided > before, "{tag:?}");
 }
@@ -122,7 +122,7 @@ fn a_leader_whose_disk_hangs_hands_over() {
     let mut world = World::new(3);
     world.run(MS * 500);
     world.hung = Some(1);
-    let tag = world.ask(2, RetryIdentity::None, acquire("a", 0));
+    let tag = world.submit(2, RetryIdentity::None, acquire("a", 0));
     world.run(MS * 100);
     assert!(
         matches!(world.answer(tag), Answer::Granted(_)),
@@ -130,7 +130,7 @@ fn a_leader_whose_disk_hangs_hands_over() {
     );
     world.run(MS * 3000);
     assert_ne!(world.leader(), 1);
-    let tag = world.ask(2, RetryIdentity::None, acquire("b", 0));
+    let tag = world.submit(2, RetryIdentity::None, acquire("b", 0));
     world.run(MS * 100);
     assert!(matches!(world.answer(tag), Answer::Granted(_)));
 }
@@ -141,7 +141,7 @@ fn a_server_that_lags_far_behind_gets_no_pre_vote() {
     let mut world = World::new(3);
     world.run(MS * 500);
     for number in 0..=limits::OPEN_SLOTS_MAX {
-        world.ask(1, RetryIdentity::None, acquire("a", 0));
+        world.submit(1, RetryIdentity::None, acquire("a", 0));
         if number % 100 == 0 {
             world.run(MS);
         }
@@ -151,7 +151,7 @@ fn a_server_that_lags_far_behind_gets_no_pre_vote() {
     world.isolate(3);
     world.run(MS * 500);
     let view = world.nodes[&2].view();
-    let (ballot, decided) = (view.promised.above(NodeId::new(3)), view.decided);
+    let (ballot, decided) = (view.promised.next_for(NodeId::new(3)), view.decided);
     let mut is_granted = |decided| {
         world.net.clear();
         let (from, boot) = (NodeId::new(3), world.nodes[&3].identity().1);
@@ -185,7 +185,7 @@ fn a_leader_whose_accepts_vanish_leaves_it_to_others() {
         Message::PreVote { .. } => from != 1,
         _ => false,
     };
-    let tag = world.ask(1, RetryIdentity::None, acquire("a", 0));
+    let tag = world.submit(1, RetryIdentity::None, acquire("a", 0));
     world.run(MS * 2600);
     assert_eq!(world.nodes[&1].view().role, "follower");
     world.is_lost = |from, message| from == 1 && matches!(message, Message::Accept { .. });
@@ -195,11 +195,11 @@ fn a_leader_whose_accepts_vanish_leaves_it_to_others() {
 }
 
 /// A candidate with the promise of `voter` alone, which has failed since.
-fn promised_in_vain(world: &mut World, candidate: u64, voter: u64) -> Ballot {
+fn promise_to_failed_candidate(world: &mut World, candidate: u64, voter: u64) -> Ballot {
     let ballot = world.nodes[&voter]
         .view()
         .promised
-        .above(NodeId::new(candidate));
+        .next_for(NodeId::new(candidate));
     let prepare = Input::Peer {
         from: NodeId::new(candidate),
         boot: world.nodes[&candidate].identity().1,
@@ -217,7 +217,7 @@ fn promised_in_vain(world: &mut World, candidate: u64, voter: u64) -> Ballot {
 fn a_voter_that_promised_in_vain_has_a_leader_again_though_nothing_is_asked() {
     let mut world = World::new(3);
     world.run(MS * 500);
-    let promised = promised_in_vain(&mut world, 2, 3);
+    let promised = promise_to_failed_candidate(&mut world, 2, 3);
     world.run(MS * 200);
     let view = world.nodes[&1].view();
     assert_eq!(view.role, "leader", "the candidate has its time");
@@ -239,7 +239,7 @@ fn a_leader_that_stands_again_is_a_new_one_to_its_followers() {
             .count()
     };
     let before = told(&world);
-    promised_in_vain(&mut world, 2, 3);
+    promise_to_failed_candidate(&mut world, 2, 3);
     world.run(MS * 500);
     assert_eq!(
         told(&world),
@@ -252,7 +252,7 @@ fn a_leader_that_stands_again_is_a_new_one_to_its_followers() {
 fn a_voter_that_promised_in_vain_and_hears_the_leader_from_others_only() {
     let mut world = World::new(3);
     world.run(MS * 500);
-    let promised = promised_in_vain(&mut world, 2, 3);
+    let promised = promise_to_failed_candidate(&mut world, 2, 3);
     world.cut.extend([(1, 3), (3, 1)]);
     world.run(MS * 500);
     assert_eq!(world.leader(), 1);
@@ -274,7 +274,7 @@ impl SlowCluster {
     /// Servers that have just started, and have never had a leader.
     fn world(&self) -> World {
         let mut world = World::new(self.syncs.len() as u64);
-        world.stretch(MS * self.one_way);
+        world.set_link_latency(MS * self.one_way);
         world
     }
 
@@ -298,14 +298,14 @@ impl SlowCluster {
                 "no server leads after {took:?}: {case}"
             );
         }
-        let reigns = reigns_in(world, MS * 8_000);
+        let reigns = count_elections_in(world, MS * 8_000);
         assert_eq!(reigns, 0, "the leader is deposed: {case}");
         world.leader();
     }
 }
 
 /// How many elections were won while `time` passed.
-fn reigns_in(world: &mut World, time: Duration) -> usize {
+fn count_elections_in(world: &mut World, time: Duration) -> usize {
     world.notes.clear();
     world.run(time);
     let leads = |(_, note): &&(u64, OperatorEvent)| matches!(note, OperatorEvent::Leading { .. });
@@ -383,13 +383,13 @@ fn a_leader_whose_disk_becomes_slow_leaves_the_lead_to_a_faster_one() {
         assert_eq!(world.leader(), 1);
         slow.slow_down(&mut world);
         for name in ["a", "b", "c", "d", "e"] {
-            let tag = world.ask(2, RetryIdentity::None, acquire(name, 0));
+            let tag = world.submit(2, RetryIdentity::None, acquire(name, 0));
             world.run(MS * 1_000);
             assert!(matches!(world.answer(tag), Answer::Granted(_)));
         }
         world.run(MS * 5_000);
         assert_ne!(world.leader(), 1, "{one_way} ms apart");
-        assert_eq!(reigns_in(&mut world, MS * 10_000), 0, "it stays");
+        assert_eq!(count_elections_in(&mut world, MS * 10_000), 0, "it stays");
     }
 }
 
@@ -476,8 +476,8 @@ fn a_leader_that_stands_again_over_slow_disks_is_elected() {
     let mut world = slow.world();
     world.run(MS * 1_000);
     slow.slow_down(&mut world);
-    promised_in_vain(&mut world, 2, 3);
+    promise_to_failed_candidate(&mut world, 2, 3);
     world.run(MS * 5_000);
-    assert_eq!(reigns_in(&mut world, MS * 5_000), 0);
+    assert_eq!(count_elections_in(&mut world, MS * 5_000), 0);
     world.leader();
 }

@@ -8,7 +8,7 @@ use crate::node::request::proof::{SecondKeyRole, Secrets};
 const OLD: [u8; 32] = [7; 32];
 const NEW: [u8; 32] = [8; 32];
 
-const fn replaced(secrets: Secrets) -> Input {
+const fn secrets_input(secrets: Secrets) -> Input {
     Input::Secrets {
         secrets,
         authorities: Vec::new(),
@@ -16,7 +16,7 @@ const fn replaced(secrets: Secrets) -> Input {
 }
 
 fn lock(world: &mut World, path: &str) -> Proof {
-    let tag = world.ask(1, RetryIdentity::None, acquire(path, 0));
+    let tag = world.submit(1, RetryIdentity::None, acquire(path, 0));
     world.run(MS * 100);
     match world.reply(tag) {
         Some(Reply::Decided {
@@ -35,7 +35,7 @@ fn open_session(world: &mut World) -> (SessionId, Token) {
         threads: false,
         grace_ms: None,
     };
-    let tag = world.ask(1, RetryIdentity::None, open);
+    let tag = world.submit(1, RetryIdentity::None, open);
     world.run(MS * 100);
     match world.reply(tag) {
         Some(Reply::Decided {
@@ -47,8 +47,8 @@ fn open_session(world: &mut World) -> (SessionId, Token) {
     }
 }
 
-fn is_believed(world: &mut World, ask: ClientRequest) -> bool {
-    let tag = world.ask(1, RetryIdentity::None, ask);
+fn is_proof_accepted(world: &mut World, ask: ClientRequest) -> bool {
+    let tag = world.submit(1, RetryIdentity::None, ask);
     world.run(MS * 100);
     !matches!(world.reply(tag), Some(Reply::Failed(Failure::BadProof)))
 }
@@ -63,16 +63,16 @@ fn tokens_and_secrets_of_both_keys_are_good_while_there_are_two() {
     };
     let resume = |(session, secret)| ClientRequest::Resume { session, secret };
     let (before, session) = (lock(&mut world, "a"), open_session(&mut world));
-    let swapped = Secrets::new(NEW).accepting(SecondKeyRole::Old, OLD);
-    world.step(1, replaced(swapped));
-    assert!(is_believed(&mut world, renew(&before)));
-    assert!(is_believed(&mut world, resume(session)));
+    let swapped = Secrets::new(NEW).with_second_key(SecondKeyRole::Old, OLD);
+    world.step(1, secrets_input(swapped));
+    assert!(is_proof_accepted(&mut world, renew(&before)));
+    assert!(is_proof_accepted(&mut world, resume(session)));
     let after = lock(&mut world, "b");
 
-    world.step(1, replaced(Secrets::new(NEW)));
-    assert!(is_believed(&mut world, renew(&after)));
-    assert!(!is_believed(&mut world, renew(&before)));
-    assert!(!is_believed(&mut world, resume(session)));
+    world.step(1, secrets_input(Secrets::new(NEW)));
+    assert!(is_proof_accepted(&mut world, renew(&after)));
+    assert!(!is_proof_accepted(&mut world, renew(&before)));
+    assert!(!is_proof_accepted(&mut world, resume(session)));
 }
 
 #[test]
@@ -90,7 +90,7 @@ fn what_is_older_than_a_moment_is_counted_until_it_ends() {
     lock(&mut world, "b");
     open_session(&mut world);
     assert_eq!(older(&world, swapped), 2);
-    world.ask(1, RetryIdentity::None, ClientRequest::release(before));
+    world.submit(1, RetryIdentity::None, ClientRequest::release(before));
     world.run(MS * 100);
     assert_eq!(older(&world, swapped), 1, "the session lives");
 }

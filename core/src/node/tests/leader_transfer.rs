@@ -7,14 +7,14 @@ use crate::node::input::{Admin, DiskSpace, Proof};
 use crate::node::output::{NotReady, TransferReason};
 use crate::protocol::command::Configure;
 
-fn led(seconds: u32) -> World {
+fn cluster_led_for(seconds: u32) -> World {
     let mut world = World::new(3);
     world.run(MS * 1000 * seconds);
     assert_eq!(world.leader(), 1);
     world
 }
 
-fn reasons(world: &World) -> Vec<TransferReason> {
+fn transfer_reasons(world: &World) -> Vec<TransferReason> {
     let why = |(_, note): &(u64, OperatorEvent)| match note {
         OperatorEvent::HandingOver { why, .. } => Some(*why),
         _ => None,
@@ -25,7 +25,7 @@ fn reasons(world: &World) -> Vec<TransferReason> {
 #[test]
 fn an_operator_asks_any_server_for_another_leader() {
     for asked in 1..=3 {
-        let mut world = led(1);
+        let mut world = cluster_led_for(1);
         let to = Some(NodeId::new(3));
         world.step(asked, Input::HandOver { to });
         world.run(MS * 20);
@@ -37,10 +37,10 @@ fn an_operator_asks_any_server_for_another_leader() {
 
 #[test]
 fn what_arrives_during_a_hand_over_is_answered() {
-    let mut world = led(1);
-    let before = world.ask(1, RetryIdentity::None, acquire("a", 0));
+    let mut world = cluster_led_for(1);
+    let before = world.submit(1, RetryIdentity::None, acquire("a", 0));
     world.step(1, Input::HandOver { to: None });
-    let during = world.ask(2, RetryIdentity::None, acquire("b", 0));
+    let during = world.submit(2, RetryIdentity::None, acquire("b", 0));
     world.run(MS * 100);
     assert_ne!(world.leader(), 1);
     assert!(matches!(world.answer(before), Answer::Granted(_)));
@@ -49,7 +49,7 @@ fn what_arrives_during_a_hand_over_is_answered() {
 
 #[test]
 fn an_unreachable_server_does_not_take_over() {
-    let mut world = led(1);
+    let mut world = cluster_led_for(1);
     world.isolate(3);
     world.run(MS * 500);
     let to = Some(NodeId::new(3));
@@ -64,11 +64,11 @@ fn an_unreachable_server_does_not_take_over() {
 
 #[test]
 fn a_leader_whose_heir_falls_silent_goes_on() {
-    let mut world = led(1);
+    let mut world = cluster_led_for(1);
     world.isolate(3);
     let to = Some(NodeId::new(3));
     world.step(1, Input::HandOver { to });
-    let tag = world.ask(1, RetryIdentity::None, acquire("a", 0));
+    let tag = world.submit(1, RetryIdentity::None, acquire("a", 0));
     world.run(MS * 600);
     assert_eq!(world.leader(), 1);
     assert!(
@@ -81,7 +81,7 @@ fn a_leader_whose_heir_falls_silent_goes_on() {
 
 #[test]
 fn a_message_of_an_earlier_leader_starts_no_election() {
-    let mut world = led(1);
+    let mut world = cluster_led_for(1);
     let ballot = world.nodes[&1].view().ballot;
     world.step(1, Input::HandOver { to: None });
     world.run(MS * 1000);
@@ -101,11 +101,11 @@ fn a_message_of_an_earlier_leader_starts_no_election() {
 
 #[test]
 fn a_leader_that_is_low_on_space_hands_over_and_is_not_elected() {
-    let mut world = led(2);
+    let mut world = cluster_led_for(2);
     let space = DiskSpace::Low;
     world.step(1, Input::Space { space });
     world.run(MS * 100);
-    assert_eq!(reasons(&world), [TransferReason::Space]);
+    assert_eq!(transfer_reasons(&world), [TransferReason::Space]);
     let leader = world.leader();
     assert_ne!(leader, 1);
     world.isolate(leader);
@@ -115,20 +115,20 @@ fn a_leader_that_is_low_on_space_hands_over_and_is_not_elected() {
 
 #[test]
 fn a_leader_whose_disk_hangs_hands_over_before_it_stalls() {
-    let mut world = led(2);
+    let mut world = cluster_led_for(2);
     world.hung = Some(1);
-    world.ask(2, RetryIdentity::None, acquire("a", 0));
+    world.submit(2, RetryIdentity::None, acquire("a", 0));
     world.run(MS * 400);
-    assert_eq!(reasons(&world), [TransferReason::Disk]);
+    assert_eq!(transfer_reasons(&world), [TransferReason::Disk]);
     assert_ne!(world.leader(), 1);
 }
 
 #[test]
 fn a_server_that_stops_hands_over_and_leads_no_more() {
-    let mut world = led(1);
+    let mut world = cluster_led_for(1);
     world.step(1, Input::Stop);
     world.run(MS * 50);
-    assert_eq!(reasons(&world), [TransferReason::Stops]);
+    assert_eq!(transfer_reasons(&world), [TransferReason::Stops]);
     let leader = world.leader();
     assert_ne!(leader, 1);
     let to = Some(NodeId::new(1));
@@ -148,7 +148,7 @@ fn a_lone_server_that_stops_reports_that_it_has_no_successor() {
 
 #[test]
 fn the_preferred_location_gets_the_leader_once_all_is_settled() {
-    let mut world = World::preferring("au.perth", 3, "au.perth.dh4");
+    let mut world = World::with_preferred_leader("au.perth", 3, "au.perth.dh4");
     world.isolate(3);
     world.run(MS * 2000);
     assert_eq!(world.leaders(), [1]);
@@ -157,21 +157,21 @@ fn the_preferred_location_gets_the_leader_once_all_is_settled() {
     assert_eq!(world.leader(), 1, "not at once");
     world.run(MS * 6000);
     assert_eq!(world.leader(), 3);
-    assert_eq!(reasons(&world), [TransferReason::Location]);
+    assert_eq!(transfer_reasons(&world), [TransferReason::Location]);
 }
 
 /// The disk hangs whenever its server leads, so the server reports good values until then.
 #[test]
 fn the_preferred_location_is_avoided_for_a_while_once_it_failed() {
-    let mut world = World::preferring("au.perth", 3, "au.perth.dh4");
+    let mut world = World::with_preferred_leader("au.perth", 3, "au.perth.dh4");
     for _ in 0..40_000 / 20 {
         let leads = world.leaders().contains(&3);
         world.hung = leads.then_some(3);
         let asked = world.leaders().first().copied().unwrap_or(1);
-        world.ask(asked, RetryIdentity::None, acquire("a", 0));
+        world.submit(asked, RetryIdentity::None, acquire("a", 0));
         world.run(MS * 20);
     }
-    let moves = reasons(&world);
+    let moves = transfer_reasons(&world);
     let tried = moves
         .iter()
         .filter(|why| **why == TransferReason::Location)
@@ -181,10 +181,15 @@ fn the_preferred_location_is_avoided_for_a_while_once_it_failed() {
 }
 
 fn configure(world: &mut World, change: Change) {
-    let expect = world.nodes[&1].view().machine.shared().mark().change;
+    let expect = world.nodes[&1]
+        .view()
+        .machine
+        .shared_config()
+        .version()
+        .change;
     let by = "ann".into();
     let change = Configure { expect, by, change };
-    let tag = world.ask(
+    let tag = world.submit(
         1,
         RetryIdentity::None,
         ClientRequest::Admin(Admin::Configure(change)),
@@ -195,7 +200,7 @@ fn configure(world: &mut World, change: Change) {
 
 #[test]
 fn the_preferred_location_is_the_latest_one_in_the_log() {
-    let mut world = World::preferring("au.perth", 3, "au.perth.dh4");
+    let mut world = World::with_preferred_leader("au.perth", 3, "au.perth.dh4");
     world.run(MS * 1000);
     assert_eq!(world.leader(), 3);
     let location = String::from("au.sydney");
@@ -211,12 +216,12 @@ fn the_preferred_location_is_the_latest_one_in_the_log() {
     configure(&mut world, Change::Policy(policy));
     world.run(MS * 6000);
     assert_eq!(world.leader(), 2);
-    assert_eq!(reasons(&world), [TransferReason::Location]);
+    assert_eq!(transfer_reasons(&world), [TransferReason::Location]);
 }
 
 #[test]
 fn a_leader_without_a_majority_takes_nothing_on_at_once() {
-    let mut world = led(1);
+    let mut world = cluster_led_for(1);
     world.isolate(1);
     world.run(MS * 380);
     let view = world.nodes[&1].view();
@@ -226,7 +231,7 @@ fn a_leader_without_a_majority_takes_nothing_on_at_once() {
         "it still replicates"
     );
     let before = view.accepted;
-    let tag = world.ask(1, RetryIdentity::None, acquire("a", 0));
+    let tag = world.submit(1, RetryIdentity::None, acquire("a", 0));
     world.run(MS * 20);
     assert_eq!(world.nodes[&1].view().accepted, before);
     assert_eq!(world.reply(tag), None);
@@ -242,12 +247,17 @@ fn drain(world: &mut World, at: u64, node: u64, drains: bool) {
         drains,
     };
     let configure = Configure {
-        expect: world.nodes[&at].view().machine.shared().mark().change,
+        expect: world.nodes[&at]
+            .view()
+            .machine
+            .shared_config()
+            .version()
+            .change,
         by: String::new(),
         change,
     };
     let ask = ClientRequest::Admin(Admin::Configure(configure));
-    let tag = world.ask(at, RetryIdentity::None, ask);
+    let tag = world.submit(at, RetryIdentity::None, ask);
     world.run(MS * 100);
     let answer = world.answer(tag);
     assert!(matches!(answer, Answer::Configured { .. }), "{answer:?}");
@@ -255,14 +265,14 @@ fn drain(world: &mut World, at: u64, node: u64, drains: bool) {
 
 #[test]
 fn a_leader_that_drains_hands_over_takes_no_clients_and_is_not_elected() {
-    let mut world = led(2);
-    let held = world.ask(1, RetryIdentity::None, acquire("a", 0));
+    let mut world = cluster_led_for(2);
+    let held = world.submit(1, RetryIdentity::None, acquire("a", 0));
     drain(&mut world, 2, 1, true);
-    assert_eq!(reasons(&world), [TransferReason::Drains]);
+    assert_eq!(transfer_reasons(&world), [TransferReason::Drains]);
     let leader = world.leader();
     assert_ne!(leader, 1);
     assert!(matches!(world.answer(held), Answer::Granted(_)));
-    let refused = world.ask(1, RetryIdentity::None, acquire("b", 0));
+    let refused = world.submit(1, RetryIdentity::None, acquire("b", 0));
     let node = NodeId::new(1);
     let drained = Reply::Failed(Failure::NotReady(NotReady::Drained { node }));
     assert_eq!(world.reply(refused), Some(&drained));
@@ -276,7 +286,7 @@ fn a_leader_that_drains_hands_over_takes_no_clients_and_is_not_elected() {
     };
     // A client can still release its locks at a drained server.
     let back = ClientRequest::release(Proof::of(&grant, token));
-    let back = world.ask(1, RetryIdentity::None, back);
+    let back = world.submit(1, RetryIdentity::None, back);
     world.run(MS * 100);
     let given = world.answer(back);
     assert!(matches!(given, Answer::Released { already: false, .. }));
@@ -290,7 +300,7 @@ fn a_leader_that_drains_hands_over_takes_no_clients_and_is_not_elected() {
     assert_eq!(world.leader(), 5 - leader);
     world.run(MS * 6000);
     assert_eq!(
-        reasons(&world),
+        transfer_reasons(&world),
         [TransferReason::Drains],
         "no server returns the leadership to it"
     );
@@ -298,8 +308,8 @@ fn a_leader_that_drains_hands_over_takes_no_clients_and_is_not_elected() {
 
 #[test]
 fn draining_servers_serve_while_no_other_is_there() {
-    let mut world = led(3);
-    let held = world.ask(3, RetryIdentity::None, acquire("a", 0));
+    let mut world = cluster_led_for(3);
+    let held = world.submit(3, RetryIdentity::None, acquire("a", 0));
     drain(&mut world, 3, 1, true);
     drain(&mut world, 3, 2, true);
     assert!(matches!(world.answer(held), Answer::Granted(_)));
@@ -307,7 +317,7 @@ fn draining_servers_serve_while_no_other_is_there() {
     world.run(MS * 2000);
     let leader = world.leader();
     for node in [1, 2] {
-        let asked = world.ask(
+        let asked = world.submit(
             node,
             RetryIdentity::None,
             acquire(&alloc::format!("{node}"), 0),
@@ -318,7 +328,7 @@ fn draining_servers_serve_while_no_other_is_there() {
     world.cut.clear();
     world.run(MS * 3000);
     assert_ne!(world.leader(), leader);
-    let refused = world.ask(leader, RetryIdentity::None, acquire("c", 0));
+    let refused = world.submit(leader, RetryIdentity::None, acquire("c", 0));
     let node = NodeId::new(leader);
     let drained = Reply::Failed(Failure::NotReady(NotReady::Drained { node }));
     assert_eq!(world.reply(refused), Some(&drained));
@@ -326,7 +336,7 @@ fn draining_servers_serve_while_no_other_is_there() {
 
 #[test]
 fn a_draining_server_leads_while_no_other_can() {
-    let mut world = led(2);
+    let mut world = cluster_led_for(2);
     drain(&mut world, 2, 1, true);
     assert_ne!(world.leader(), 1);
     // One of the other servers is away, and the disk of the other one is full.
@@ -340,7 +350,7 @@ fn a_draining_server_leads_while_no_other_can() {
     world.run(MS * 6000);
     assert_eq!(world.leader(), 3);
     drain(&mut world, 3, 1, false);
-    let tag = world.ask(1, RetryIdentity::None, acquire("b", 0));
+    let tag = world.submit(1, RetryIdentity::None, acquire("b", 0));
     world.run(MS * 100);
     assert!(matches!(world.answer(tag), Answer::Granted(_)));
 }

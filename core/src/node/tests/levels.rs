@@ -4,7 +4,7 @@ use super::*;
 
 fn remove_limit(world: &mut World, node: u64) -> Option<Reply> {
     let name = "builds".into();
-    let tag = world.ask(
+    let tag = world.submit(
         node,
         RetryIdentity::None,
         ClientRequest::RemoveLimit { name },
@@ -46,7 +46,7 @@ impl Disk {
 /// Three servers of this version, on the data of a cluster that began with `note`.
 fn upgraded(note: &Bytes) -> World {
     let mut world = World::new(3);
-    let by = Ballot::opening(crate::base::ids::Epoch::new(1)).above(NodeId::new(1));
+    let by = Ballot::epoch_floor(crate::base::ids::Epoch::new(1)).next_for(NodeId::new(1));
     let (slot, entry) = (
         Slot::new(1),
         Entry::leader_start(by, ClusterTime::ZERO, note),

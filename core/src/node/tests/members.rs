@@ -10,7 +10,13 @@ use core::time::Duration;
 
 pub(super) fn change(world: &World, change: Change) -> ClientRequest {
     let node = world.nodes.values().max_by_key(|node| node.view().applied);
-    let expect = node.unwrap().view().machine.shared().mark().change;
+    let expect = node
+        .unwrap()
+        .view()
+        .machine
+        .shared_config()
+        .version()
+        .change;
     ClientRequest::Admin(Admin::Configure(Configure {
         expect,
         by: "ann".into(),
@@ -19,9 +25,9 @@ pub(super) fn change(world: &World, change: Change) -> ClientRequest {
 }
 
 /// Proposes a change at `node`, and asserts that it is made.
-pub(super) fn make(world: &mut World, node: u64, what: Change) {
+pub(super) fn apply_change(world: &mut World, node: u64, what: Change) {
     let ask = change(world, what);
-    let tag = world.ask(node, RetryIdentity::None, ask);
+    let tag = world.submit(node, RetryIdentity::None, ask);
     world.run(MS * 50);
     let answer = world.answer(tag);
     assert!(matches!(answer, Answer::Configured { .. }), "{answer:?}");
@@ -38,19 +44,19 @@ fn remove(number: u64) -> Change {
 }
 
 /// A server with an empty disk joins. It knows the first configuration of the cluster.
-fn arrive(world: &mut World, number: u64) {
+fn start_empty_server(world: &mut World, number: u64) {
     world.disks.insert(number, Disk::default());
     world.start(number);
 }
 
 /// Adds an observer, and starts it.
-fn observe(world: &mut World, number: u64) {
+fn add_observer(world: &mut World, number: u64) {
     let observer = Change::Add(Member {
         role: Role::Observer,
         ..member(number)
     });
-    make(world, 1, observer);
-    arrive(world, number);
+    apply_change(world, 1, observer);
+    start_empty_server(world, number);
 }
 
 /// The voters. Asserts that all running servers agree about them.
@@ -71,14 +77,14 @@ fn voters(world: &World) -> Vec<u64> {
 }
 
 pub(super) fn hold(world: &mut World, node: u64, name: &str) {
-    let tag = world.ask(node, RetryIdentity::None, acquire(name, 0));
+    let tag = world.submit(node, RetryIdentity::None, acquire(name, 0));
     world.run(MS * 100);
     let answer = world.answer(tag);
     assert!(matches!(answer, Answer::Granted(_)), "{answer:?}");
 }
 
-pub(super) fn is_held(world: &mut World, node: u64, name: &str) {
-    let tag = world.ask(node, RetryIdentity::None, acquire(name, 0));
+pub(super) fn assert_held(world: &mut World, node: u64, name: &str) {
+    let tag = world.submit(node, RetryIdentity::None, acquire(name, 0));
     world.run(MS * 100);
     let answer = world.answer(tag);
     assert!(matches!(answer, Answer::Refused(_)), "{answer:?}");
@@ -86,13 +92,13 @@ pub(super) fn is_held(world: &mut World, node: u64, name: &str) {
 
 pub(super) const A_WHILE: Duration = Duration::from_millis(1_500);
 
-fn grown(to: u64) -> World {
+fn cluster_grown_to(to: u64) -> World {
     let mut world = World::new(1);
     world.run(MS * 300);
     hold(&mut world, 1, "a");
     for number in 2..=to {
-        make(&mut world, 1, add(number));
-        arrive(&mut world, number);
+        apply_change(&mut world, 1, add(number));
+        start_empty_server(&mut world, number);
         world.run(A_WHILE);
     }
     world
@@ -100,10 +106,10 @@ fn grown(to: u64) -> World {
 
 #[test]
 fn one_server_grows_to_three() {
-    let mut world = grown(3);
+    let mut world = cluster_grown_to(3);
     assert_eq!(voters(&world), [1, 2, 3]);
     for node in 1..=3 {
-        is_held(&mut world, node, "a");
+        assert_held(&mut world, node, "a");
         assert_eq!(world.nodes[&node].config.epoch(), Epoch::new(3));
     }
     // Two of the three new voters are enough, without the first server.
@@ -116,17 +122,20 @@ fn one_server_grows_to_three() {
 fn a_joining_server_that_never_arrives_changes_nothing() {
     let mut world = World::new(3);
     world.run(MS * 300);
-    make(&mut world, 1, add(4));
+    apply_change(&mut world, 1, add(4));
     world.run(A_WHILE);
     assert_eq!(voters(&world), [1, 2, 3]);
-    let shared = world.nodes[&1].machine.shared().clone();
+    let shared = world.nodes[&1].machine.shared_config().clone();
     let newcomer = shared.member(NodeId::new(4)).unwrap();
     assert_eq!(newcomer.role, Role::Observer);
     assert_eq!(newcomer.next, Some(PlannedRole::Become(Role::Voter)));
     hold(&mut world, 2, "a");
-    make(&mut world, 2, remove(4));
+    apply_change(&mut world, 2, remove(4));
     assert_eq!(
-        world.nodes[&3].machine.shared().member(NodeId::new(4)),
+        world.nodes[&3]
+            .machine
+            .shared_config()
+            .member(NodeId::new(4)),
         None
     );
 }
@@ -137,7 +146,7 @@ fn a_joining_server_that_never_arrives_changes_nothing() {
 fn a_member_that_is_off_gets_its_vote_when_it_is_back() {
     let mut world = World::new(3);
     world.run(MS * 300);
-    observe(&mut world, 4);
+    add_observer(&mut world, 4);
     world.run(A_WHILE);
     world.nodes.remove(&4);
     world.run(A_WHILE);
@@ -145,7 +154,7 @@ fn a_member_that_is_off_gets_its_vote_when_it_is_back() {
         node: NodeId::new(4),
         role: Role::Voter,
     };
-    make(&mut world, 1, vote);
+    apply_change(&mut world, 1, vote);
     world.run(A_WHILE * 2);
     assert_eq!(voters(&world), [1, 2, 3]);
     world.start(4);
@@ -165,12 +174,12 @@ fn a_dead_member_is_replaced() {
         old: NodeId::new(dead),
         new: member(4),
     };
-    make(&mut world, leader, replace);
-    arrive(&mut world, 4);
+    apply_change(&mut world, leader, replace);
+    start_empty_server(&mut world, 4);
     world.run(A_WHILE);
     let expected: Vec<u64> = (1..=4).filter(|node| *node != dead).collect();
     assert_eq!(voters(&world), expected);
-    is_held(&mut world, 4, "a");
+    assert_held(&mut world, 4, "a");
     // The dead server comes back. It is no member any more, and must not disturb the others.
     world.start(dead);
     world.run(A_WHILE);
@@ -184,14 +193,14 @@ fn a_leader_that_is_removed_steps_down_and_stops() {
     world.run(MS * 300);
     hold(&mut world, 1, "a");
     let old = world.leader();
-    make(&mut world, old, remove(old));
+    apply_change(&mut world, old, remove(old));
     world.run(A_WHILE);
     assert_eq!(world.halts.len(), 1);
     assert!(matches!(&world.halts[0], (node, HaltReason::Removed { .. }) if *node == old));
     world.nodes.remove(&old);
     let new = world.leader();
     assert_ne!(new, old);
-    is_held(&mut world, new, "a");
+    assert_held(&mut world, new, "a");
     assert_eq!(world.nodes[&new].config.epoch(), Epoch::new(2));
     assert_eq!(voters(&world).len(), 2);
 }
@@ -203,7 +212,7 @@ fn three_shrink_to_one_and_a_restart_knows() {
     hold(&mut world, 1, "a");
     for number in [3, 2] {
         let leader = world.leader();
-        make(&mut world, leader, remove(number));
+        apply_change(&mut world, leader, remove(number));
         world.run(A_WHILE);
         world.nodes.remove(&number);
     }
@@ -211,14 +220,14 @@ fn three_shrink_to_one_and_a_restart_knows() {
     world.start(1);
     world.run(A_WHILE);
     assert_eq!(world.nodes[&1].config.epoch(), Epoch::new(3));
-    is_held(&mut world, 1, "a");
+    assert_held(&mut world, 1, "a");
 }
 
 #[test]
 fn an_observer_has_everything_and_no_vote() {
     let mut world = World::new(3);
     world.run(MS * 300);
-    observe(&mut world, 4);
+    add_observer(&mut world, 4);
     world.run(A_WHILE);
     assert_eq!(voters(&world), [1, 2, 3]);
     hold(&mut world, 4, "a");
@@ -238,7 +247,7 @@ fn a_quorum_only_member_votes_and_never_leads() {
         node: NodeId::new(3),
         role: Role::QuorumOnly,
     };
-    make(&mut world, 1, lesser);
+    apply_change(&mut world, 1, lesser);
     world.run(A_WHILE);
     assert_eq!(world.nodes[&1].config.epoch(), Epoch::new(2));
     let leader = world.leader();
@@ -255,7 +264,7 @@ fn a_quorum_only_member_votes_and_never_leads() {
 
 #[test]
 fn the_epoch_is_told_to_operators() {
-    let world = grown(2);
+    let world = cluster_grown_to(2);
     let begun = |note: &&(u64, OperatorEvent)| matches!(note.1, OperatorEvent::Epoch { .. });
     let nodes: Vec<u64> = world
         .notes
@@ -269,13 +278,13 @@ fn the_epoch_is_told_to_operators() {
 /// Power fails after each step of a change, and the servers continue it after the restart.
 #[test]
 fn a_change_survives_a_crash_anywhere() {
-    for steps in crate::base::test_cases::sample(1..60) {
+    for steps in crate::base::test_cases::sample_cases(1..60) {
         let mut world = World::new(3);
         world.run(MS * 300);
         hold(&mut world, 1, "a");
         let leader = world.leader();
         let ask = change(&world, remove(1 + leader % 3));
-        world.ask(leader, RetryIdentity::None, ask);
+        world.submit(leader, RetryIdentity::None, ask);
         world.run(MS * steps / 4);
         world.net.clear();
         for node in 1..=3 {
@@ -286,7 +295,7 @@ fn a_change_survives_a_crash_anywhere() {
             .nodes
             .retain(|node, _| !world.halts.iter().any(|(halted, _)| halted == node));
         let leader = world.leader();
-        is_held(&mut world, leader, "a");
+        assert_held(&mut world, leader, "a");
     }
 }
 
@@ -304,8 +313,8 @@ fn all_others_replaced() -> (World, u64) {
             old: NodeId::new(old),
             new: member(new),
         };
-        make(&mut world, leader, replace);
-        arrive(&mut world, new);
+        apply_change(&mut world, leader, replace);
+        start_empty_server(&mut world, new);
         world.run(A_WHILE);
         world.nodes.remove(&old);
         world.run(A_WHILE);
@@ -321,7 +330,7 @@ fn a_member_that_was_away_for_long_catches_up_from_unknown_servers() {
     let (mut world, away) = all_others_replaced();
     world.run(A_WHILE);
     assert_eq!(voters(&world).len(), 3);
-    is_held(&mut world, away, "a");
+    assert_held(&mut world, away, "a");
 }
 
 /// The only remaining server was waiting for approval when this member last heard of it.
@@ -329,7 +338,7 @@ fn a_member_that_was_away_for_long_catches_up_from_unknown_servers() {
 fn a_server_that_waited_for_approval_is_followed_once_it_leads() {
     let mut world = World::new(1);
     world.run(MS * 300);
-    observe(&mut world, 2);
+    add_observer(&mut world, 2);
     let secret_hash = [5; 32];
     let invite = Change::Invite {
         secret_hash,
@@ -337,26 +346,26 @@ fn a_server_that_waited_for_approval_is_followed_once_it_leads() {
         approve: true,
         ttl_ms: 60_000,
     };
-    make(&mut world, 1, invite);
+    apply_change(&mut world, 1, invite);
     let member = member(3);
     let join = Change::Join {
         secret_hash,
         member,
     };
-    make(&mut world, 1, join);
+    apply_change(&mut world, 1, join);
     world.run(A_WHILE);
     world.cut.extend([(1, 2), (2, 1), (2, 3), (3, 2)]);
     let node = NodeId::new(3);
-    make(&mut world, 1, Change::Approve { node });
-    arrive(&mut world, 3);
+    apply_change(&mut world, 1, Change::Approve { node });
+    start_empty_server(&mut world, 3);
     world.run(A_WHILE);
-    make(&mut world, 1, remove(1));
+    apply_change(&mut world, 1, remove(1));
     world.run(A_WHILE);
     world.nodes.remove(&1);
     hold(&mut world, 3, "a");
     world.cut.clear();
     world.run(A_WHILE);
-    is_held(&mut world, 2, "a");
+    assert_held(&mut world, 2, "a");
 }
 
 #[test]
@@ -366,7 +375,7 @@ fn an_unknown_server_is_asked_again_if_the_first_request_was_lost() {
     world.run(A_WHILE);
     world.cut.clear();
     world.run(A_WHILE);
-    is_held(&mut world, away, "a");
+    assert_held(&mut world, away, "a");
 }
 
 /// The next voters must have all entries on their disks. Otherwise an epoch could begin that no
@@ -375,7 +384,7 @@ fn an_unknown_server_is_asked_again_if_the_first_request_was_lost() {
 fn a_joining_server_whose_disk_hangs_does_not_block_the_cluster() {
     let mut world = World::new(1);
     world.run(MS * 300);
-    observe(&mut world, 2);
+    add_observer(&mut world, 2);
     world.run(A_WHILE);
     world.hung = Some(2);
     hold(&mut world, 1, "a");
@@ -383,7 +392,7 @@ fn a_joining_server_whose_disk_hangs_does_not_block_the_cluster() {
         node: NodeId::new(2),
         role: Role::Voter,
     };
-    make(&mut world, 1, vote);
+    apply_change(&mut world, 1, vote);
     for name in ["b", "c", "d"] {
         world.run(A_WHILE);
         hold(&mut world, 1, name);
@@ -400,7 +409,7 @@ fn a_follower_that_hears_its_leader_again_resends_at_once() {
     let other = 1 + leader % 3;
     world.cut.extend([(leader, other), (other, leader)]);
     world.run(MS * 100);
-    let tag = world.ask(other, RetryIdentity::None, acquire("a", 0));
+    let tag = world.submit(other, RetryIdentity::None, acquire("a", 0));
     world.run(MS * 2_020); // just after a retry
     assert_eq!(world.leader(), leader, "the third one tells of it");
     assert!(world.reply(tag).is_none());
@@ -419,7 +428,7 @@ fn a_joining_server_without_the_earlier_log_gets_no_vote() {
     // A leader's base is the slot up to which its log records entries as decided. That is recorded
     // every 256 slots.
     for number in 0..600_u32 {
-        world.ask(
+        world.submit(
             1,
             RetryIdentity::None,
             acquire(&alloc::format!("k{number}"), 0),
@@ -429,15 +438,15 @@ fn a_joining_server_without_the_earlier_log_gets_no_vote() {
     world.start(1);
     world.run(A_WHILE);
     world.learns_nothing = Some(2);
-    make(&mut world, 1, add(2));
-    arrive(&mut world, 2);
+    apply_change(&mut world, 1, add(2));
+    start_empty_server(&mut world, 2);
     world.run(A_WHILE);
     hold(&mut world, 1, "b");
     assert_eq!(world.nodes[&1].config.epoch(), Epoch::new(1));
     world.learns_nothing = None;
     world.run(A_WHILE * 4);
     assert_eq!(voters(&world), [1, 2]);
-    is_held(&mut world, 2, "a");
+    assert_held(&mut world, 2, "a");
 }
 
 /// A leader that waits for a new member accepts proposals again when that member is removed.
@@ -445,18 +454,26 @@ fn a_joining_server_without_the_earlier_log_gets_no_vote() {
 fn a_member_change_that_is_withdrawn_while_the_leader_waits_blocks_nothing() {
     let mut world = World::new(1);
     world.run(MS * 300);
-    make(&mut world, 1, add(2));
+    apply_change(&mut world, 1, add(2));
     // The removal is on its way to the disk while the new member arrives.
     world.hung = Some(1);
     let back = change(&world, remove(2));
-    world.ask(1, RetryIdentity::None, back);
-    arrive(&mut world, 2);
+    world.submit(1, RetryIdentity::None, back);
+    start_empty_server(&mut world, 2);
     world.run(MS * 200);
-    assert!(world.nodes[&1].replica.is_ending(), "it waits for server 2");
+    assert!(
+        world.nodes[&1].replica.is_ending_epoch(),
+        "it waits for server 2"
+    );
     world.hung = None;
-    let through = world.nodes[&1].replica.records().0;
+    let through = world.nodes[&1].replica.record_progress().0;
     world.step(1, Input::Durable { through });
     world.run(MS * 100);
-    assert!(world.nodes[&1].machine.shared().is_settled());
+    assert!(
+        world.nodes[&1]
+            .machine
+            .shared_config()
+            .has_no_planned_change()
+    );
     hold(&mut world, 1, "a");
 }

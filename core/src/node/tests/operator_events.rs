@@ -25,7 +25,7 @@ fn the_leader_tells_of_a_request_by_the_name_that_it_has_at_another_server() {
     world.step(2, input);
     world.run(MS * 100);
     assert!(matches!(world.answer(tag), Answer::Granted(_)));
-    world.ask(2, RetryIdentity::None, acquire("b", 0));
+    world.submit(2, RetryIdentity::None, acquire("b", 0));
     world.run(MS * 100);
     let told = |(node, note): &(u64, OperatorEvent)| match note {
         OperatorEvent::Decided { traces, .. } => {
@@ -43,8 +43,8 @@ fn a_grant_that_ended_is_told_of_once_also_after_a_restart() {
         let mut world = World::new(size);
         world.run(MS * 1000);
         let leader = world.leader();
-        world.ask(size, RetryIdentity::None, acquire("expires", 0));
-        let tag = world.ask(size, RetryIdentity::None, acquire("released", 0));
+        world.submit(size, RetryIdentity::None, acquire("expires", 0));
+        let tag = world.submit(size, RetryIdentity::None, acquire("released", 0));
         world.run(MS * 2000);
         let Some(Reply::Decided {
             answer: Answer::Granted(grant),
@@ -55,7 +55,7 @@ fn a_grant_that_ended_is_told_of_once_also_after_a_restart() {
             panic!("no other client has it");
         };
         let proof = Proof::of(grant, *token);
-        world.ask(size, RetryIdentity::None, ClientRequest::release(proof));
+        world.submit(size, RetryIdentity::None, ClientRequest::release(proof));
         world.run(MS * 15_000);
         let told = ended(&world);
         let how: Vec<_> = told.iter().map(|(node, one)| (*node, one.what)).collect();

@@ -68,19 +68,19 @@ impl LargeServer {
     fn new(rows: usize) -> Self {
         let mut world = World::new(1);
         world.run(MS * 500);
-        let tag = world.ask(1, RetryIdentity::None, open_session("owner".into()));
+        let tag = world.submit(1, RetryIdentity::None, open_session("owner".into()));
         let Answer::SessionOpened { session, .. } = *world.answer(tag) else {
             panic!("no session");
         };
         let lease = Lifetime::Lease { ttl_ms: 3_600_000 };
-        world.ask(1, RetryIdentity::None, set_limit("per-repo".into(), "repo"));
-        world.ask(
+        world.submit(1, RetryIdentity::None, set_limit("per-repo".into(), "repo"));
+        world.submit(
             1,
             RetryIdentity::None,
             ClientRequest::Acquire(claim("busy", lease, 0)),
         );
         let waits = ClientRequest::Acquire(claim("busy", lease, 3_600_000));
-        let tag = world.ask(1, RetryIdentity::None, waits.clone());
+        let tag = world.submit(1, RetryIdentity::None, waits.clone());
         let Answer::Queued { ticket, .. } = *world.answer(tag) else {
             panic!("no ticket");
         };
@@ -105,7 +105,7 @@ impl LargeServer {
                 let (_, input) = world.request(RetryIdentity::None, ask);
                 world.gathered.push_back(input);
             }
-            world.ask(1, client, held);
+            world.submit(1, client, held);
             world.replies.clear();
         }
         let machine = world.nodes[&1].view().machine;
@@ -181,7 +181,7 @@ impl LargeServer {
             replies.extend(more.into_iter().map(|(_, reply)| reply));
             rounds.push(work);
         }
-        self.round(tags.into_iter().map(gone).collect());
+        self.round(tags.into_iter().map(caller_gone).collect());
         assert_eq!(self.node().reads.backlog_len(), 0);
         (replies, rounds)
     }
@@ -249,7 +249,7 @@ fn inspect() -> ClientRequest {
 }
 
 /// An answer as text, without the times and slots that move while it waits.
-fn timeless(reply: &Reply) -> String {
+fn text_without_times(reply: &Reply) -> String {
     let text = format!("{reply:?}");
     let is_timeless = |field: &&str| {
         !["_ms:", "stamp:", "slot:"]
@@ -282,7 +282,7 @@ fn each_query_keeps_to_the_budget_of_a_round_and_gets_the_same_answer() {
             let least = wanted * if is_scan { ROWS / TINY } else { 1 } / 2;
             assert!(rounds.len() >= least, "{} rounds: {query:?}", rounds.len());
             for reply in [&replies[0], &replies[wanted - 1]] {
-                assert_eq!(timeless(reply), timeless(&expected[0]));
+                assert_eq!(text_without_times(reply), text_without_times(&expected[0]));
             }
             assert!(replies.iter().all(|it| !matches!(it, Reply::Failed(_))));
         }
@@ -395,7 +395,9 @@ fn a_watch_searches_past_events_in_slices_and_then_waits() {
     while large.node().reads.backlog_len() > 0 {
         assert_eq!(large.round(Vec::new()).0, []);
     }
-    large.world.ask(1, RetryIdentity::None, acquire("later", 0));
+    large
+        .world
+        .submit(1, RetryIdentity::None, acquire("later", 0));
     let reply = large.world.reply(tag);
     assert!(matches!(reply, Some(Reply::Events { page, .. }) if page.transitions.len() == 1));
 }
@@ -404,9 +406,12 @@ fn a_watch_searches_past_events_in_slices_and_then_waits() {
 fn the_work_of_a_node_includes_a_loop_that_counts_nothing_itself() {
     let mut large = LargeServer::new(100);
     let node = large.node();
-    let (before, digest) = (node.work(), node.machine.digest());
-    assert_eq!(node.machine.callers_at(NodeId::new(1)).len(), 101);
-    assert!(node.work() - before >= 101);
+    let (before, digest) = (node.total_work(), node.machine.digest());
+    assert_eq!(
+        node.machine.tickets_with_caller_at(NodeId::new(1)).len(),
+        101
+    );
+    assert!(node.total_work() - before >= 101);
     assert_eq!(node.machine.digest(), digest);
 }
 
@@ -429,7 +434,9 @@ fn a_watcher_of_a_congested_connection_gets_its_event_later() {
     let [(short, first), (long, second)] = [5, 50_000].map(|ms| large.request(2, watch(ms)));
     large.round(vec![first, second, congestion(true)]);
     let before = EventId::end_of(large.node().machine.applied());
-    large.world.ask(1, RetryIdentity::None, acquire("later", 0));
+    large
+        .world
+        .submit(1, RetryIdentity::None, acquire("later", 0));
     large.world.run(MS * 10);
     assert_eq!(large.world.reply(long), None);
     // The end of a wait does not skip the event.
@@ -467,7 +474,9 @@ fn the_search_of_a_watcher_does_not_overtake_a_query_that_waits() {
     let (watcher, watch) = large.request(2, ClientRequest::Watch(Watch { what, wait_ms }));
     let (reader, read) = large.request(2, inspect());
     large.round(vec![watch, congestion(true), read]);
-    large.world.ask(1, RetryIdentity::None, acquire("later", 0));
+    large
+        .world
+        .submit(1, RetryIdentity::None, acquire("later", 0));
     large.round(vec![congestion(false)]);
     let (replies, _) = large.round(Vec::new());
     let order: Vec<Tag> = replies.into_iter().map(|(tag, _)| tag).collect();
@@ -499,7 +508,9 @@ fn a_flood_of_new_watchers_does_not_starve_a_watcher_of_many_locks() {
     let (prefix, selector) = (path_prefix("later"), None);
     let (tag, input) = large.request(2, watch(Scope::Locks { prefix, selector }));
     large.round(vec![input]);
-    large.world.ask(1, RetryIdentity::None, acquire("later", 0));
+    large
+        .world
+        .submit(1, RetryIdentity::None, acquire("later", 0));
     assert_eq!(large.world.reply(tag), None);
     large.world.now = large.world.now.plus(WATCH_PAUSE);
     // A round has time to check one watcher.

@@ -75,7 +75,7 @@ fn a_voter_that_promised_more_confirms_no_read() {
     let own = world.nodes[&1].view().ballot;
     world.begin_read();
     let round = world.last_round();
-    assert_eq!(world.pong(round, own.above(NodeId::new(2))), None);
+    assert_eq!(world.pong(round, own.next_for(NodeId::new(2))), None);
     assert!(matches!(world.pong(round, own), Some(Reply::Lock { .. })));
 }
 

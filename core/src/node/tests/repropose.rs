@@ -4,11 +4,11 @@ use super::*;
 use crate::base::limits::{CHECK_QUORUM, FORWARD_RETRY};
 
 /// A follower whose forwarded requests were lost until now. Its next attempt is seconds away.
-fn long_in_vain() -> (World, Tag) {
+fn follower_in_backoff() -> (World, Tag) {
     let mut world = World::new(3);
     world.run(MS * 500);
     world.is_lost = |_, message| matches!(message, Message::Forward { .. });
-    let tag = world.ask(2, RetryIdentity::None, acquire("a", 0));
+    let tag = world.submit(2, RetryIdentity::None, acquire("a", 0));
     world.run(MS * 5000);
     world.is_lost = |_, _| false;
     assert_eq!(world.reply(tag), None, "no client got the answer");
@@ -18,7 +18,7 @@ fn long_in_vain() -> (World, Tag) {
 /// The pauses between attempts grow while no answer arrives. A refusal is an answer.
 #[test]
 fn a_command_that_was_refused_is_soon_proposed_again() {
-    let (mut world, tag) = long_in_vain();
+    let (mut world, tag) = follower_in_backoff();
     let refuse = Input::Peer {
         from: NodeId::new(1),
         boot: world.nodes[&1].identity().1,
@@ -36,8 +36,8 @@ fn a_command_that_was_refused_is_soon_proposed_again() {
 /// again.
 #[test]
 fn what_was_sent_before_an_answered_command_is_soon_sent_again() {
-    let (mut world, tag) = long_in_vain();
-    let later = world.ask(2, RetryIdentity::None, acquire("b", 0));
+    let (mut world, tag) = follower_in_backoff();
+    let later = world.submit(2, RetryIdentity::None, acquire("b", 0));
     world.run(MS * 600);
     assert!(matches!(world.answer(later), Answer::Granted(_)));
     assert!(matches!(world.answer(tag), Answer::Granted(_)));
@@ -54,9 +54,9 @@ fn what_a_leader_takes_before_its_late_tick_is_decided_all_the_same() {
     world.step(1, Input::Flush);
     // One request is sent before the tick, the other one with it, when the leader has its majority
     // again.
-    let sent = world.ask(1, RetryIdentity::None, acquire("a", 0));
+    let sent = world.submit(1, RetryIdentity::None, acquire("a", 0));
     let key = Key::from_path("a").unwrap();
-    let read = world.ask(
+    let read = world.submit(
         1,
         RetryIdentity::None,
         ClientRequest::Read(Query::Inspect { key }),
@@ -77,8 +77,8 @@ fn what_a_leader_takes_before_its_late_tick_is_decided_all_the_same() {
 fn a_waiter_at_the_leader_gets_its_lock_without_a_timer() {
     let mut world = World::new(1);
     world.run(MS * 50);
-    let held = world.ask(1, RetryIdentity::None, acquire("a", 0));
-    let waits = world.ask(1, RetryIdentity::None, acquire("a", 60_000));
+    let held = world.submit(1, RetryIdentity::None, acquire("a", 0));
+    let waits = world.submit(1, RetryIdentity::None, acquire("a", 60_000));
     let Some(Reply::Decided {
         answer: Answer::Granted(grant),
         token: Some(token),
@@ -88,6 +88,6 @@ fn a_waiter_at_the_leader_gets_its_lock_without_a_timer() {
         panic!("{:?}", world.reply(held));
     };
     let proof = input::Proof::of(grant, *token);
-    world.ask(1, RetryIdentity::None, ClientRequest::release(proof));
+    world.submit(1, RetryIdentity::None, ClientRequest::release(proof));
     assert!(matches!(world.answer(waits), Answer::Granted(_)));
 }

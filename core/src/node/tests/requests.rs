@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::base::ids::{RequestId, RequestSeq, SessionId, TicketId};
-use crate::base::limits::{COMMAND_ID_WINDOW, LEADER_PATIENCE, REQUEST_PATIENCE};
+use crate::base::limits::{COMMAND_ID_WINDOW, LEADERLESS_TIMEOUT, REQUEST_TIMEOUT};
 use crate::node::input::{Convert, Proof, Token};
 use crate::protocol::answer::{Grant, Refusal};
 use crate::protocol::command::Operation;
@@ -46,7 +46,7 @@ fn view(world: &mut World, node: u64, path: &str) -> LockView {
     let ask = ClientRequest::Read(Query::Inspect {
         key: Key::from_path(path).unwrap(),
     });
-    let tag = world.ask(node, RetryIdentity::None, ask);
+    let tag = world.submit(node, RetryIdentity::None, ask);
     world.run(MS * 300);
     match world.reply(tag) {
         Some(Reply::Lock { view, .. }) => view.clone(),
@@ -65,7 +65,7 @@ fn open(world: &mut World, ttl_ms: u64) -> SessionId {
         threads: true,
         grace_ms: None,
     };
-    let tag = world.ask(2, RetryIdentity::None, open);
+    let tag = world.submit(2, RetryIdentity::None, open);
     world.run(MS);
     match world.answer(tag) {
         Answer::SessionOpened { session, .. } => *session,
@@ -87,21 +87,21 @@ fn a_stale_read_needs_no_quorum_and_says_where_it_was_true() {
     world.run(MS * 500);
     let key = Key::from_path("a").unwrap();
     let ask = || ClientRequest::Stale(Query::Inspect { key: key.clone() });
-    let tag = world.ask(1, RetryIdentity::None, acquire("a", 0));
+    let tag = world.submit(1, RetryIdentity::None, acquire("a", 0));
     world.run(MS * 100);
     assert!(matches!(world.answer(tag), Answer::Granted(_)));
     world.isolate(3);
-    let tag = world.ask(3, RetryIdentity::None, ask());
+    let tag = world.submit(3, RetryIdentity::None, ask());
     let applied = world.nodes[&3].view().applied;
     let Some(Reply::Lock { view, slot, .. }) = world.reply(tag) else {
         panic!("it is answered at once");
     };
     assert_eq!((view.holders.len(), *slot), (1, applied));
     // The third server does not know what is decided without it.
-    let more = world.ask(1, RetryIdentity::None, acquire("b", 0));
+    let more = world.submit(1, RetryIdentity::None, acquire("b", 0));
     world.run(MS * 100);
     assert!(matches!(world.answer(more), Answer::Granted(_)));
-    let tag = world.ask(3, RetryIdentity::None, ask());
+    let tag = world.submit(3, RetryIdentity::None, ask());
     let Some(Reply::Lock { slot, .. }) = world.reply(tag) else {
         panic!("it is answered at once");
     };
@@ -113,7 +113,7 @@ fn any_server_answers_any_request() {
     let mut world = cluster();
     let mut fence = Fence::new(0);
     for node in 1..=3 {
-        let tag = world.ask(
+        let tag = world.submit(
             node,
             RetryIdentity::None,
             acquire(&alloc::format!("k{node}"), 0),
@@ -128,22 +128,22 @@ fn any_server_answers_any_request() {
 #[test]
 fn a_held_lock_is_refused_released_and_granted_again() {
     let mut world = cluster();
-    let first = world.ask(2, RetryIdentity::None, acquire("a", 0));
+    let first = world.submit(2, RetryIdentity::None, acquire("a", 0));
     world.run(MS);
-    let second = world.ask(3, RetryIdentity::None, acquire("a", 0));
+    let second = world.submit(3, RetryIdentity::None, acquire("a", 0));
     world.run(MS);
     assert!(matches!(
         world.answer(second),
         Answer::Refused(Refusal::Held { .. })
     ));
     let proof = proof(&grant(&world, first));
-    let release = world.ask(3, RetryIdentity::None, ClientRequest::release(proof));
+    let release = world.submit(3, RetryIdentity::None, ClientRequest::release(proof));
     world.run(MS);
     assert!(matches!(
         world.answer(release),
         Answer::Released { already: false, .. }
     ));
-    let third = world.ask(1, RetryIdentity::None, acquire("a", 0));
+    let third = world.submit(1, RetryIdentity::None, acquire("a", 0));
     world.run(MS);
     assert!(grant(&world, third).0.fence > grant(&world, first).0.fence);
 }
@@ -151,13 +151,13 @@ fn a_held_lock_is_refused_released_and_granted_again() {
 #[test]
 fn a_waiter_without_a_session_is_granted_in_its_turn() {
     let mut world = cluster();
-    let first = world.ask(2, RetryIdentity::None, acquire("a", 0));
+    let first = world.submit(2, RetryIdentity::None, acquire("a", 0));
     world.run(MS);
-    let second = world.ask(3, RetryIdentity::None, acquire("a", 60_000));
+    let second = world.submit(3, RetryIdentity::None, acquire("a", 60_000));
     world.run(MS);
     assert!(matches!(world.answer(second), Answer::Queued { .. }));
     let proof = proof(&grant(&world, first));
-    world.ask(2, RetryIdentity::None, ClientRequest::release(proof));
+    world.submit(2, RetryIdentity::None, ClientRequest::release(proof));
     world.run(MS * 5);
     assert!(grant(&world, second).0.fence > grant(&world, first).0.fence);
 }
@@ -165,15 +165,15 @@ fn a_waiter_without_a_session_is_granted_in_its_turn() {
 #[test]
 fn a_waiter_that_went_away_is_passed_over() {
     let mut world = cluster();
-    let first = world.ask(2, RetryIdentity::None, acquire("a", 0));
+    let first = world.submit(2, RetryIdentity::None, acquire("a", 0));
     world.run(MS);
-    let second = world.ask(3, RetryIdentity::None, acquire("a", 60_000));
-    let third = world.ask(3, RetryIdentity::None, acquire("a", 60_000));
+    let second = world.submit(3, RetryIdentity::None, acquire("a", 60_000));
+    let third = world.submit(3, RetryIdentity::None, acquire("a", 60_000));
     world.run(MS);
-    world.step(3, gone(second));
+    world.step(3, caller_gone(second));
     world.run(MS);
     let proof = proof(&grant(&world, first));
-    world.ask(2, RetryIdentity::None, ClientRequest::release(proof));
+    world.submit(2, RetryIdentity::None, ClientRequest::release(proof));
     world.run(MS * 5);
     assert_eq!(
         grant(&world, third).0.fence.get(),
@@ -184,16 +184,16 @@ fn a_waiter_that_went_away_is_passed_over() {
 #[test]
 fn a_waiter_that_goes_away_while_it_is_confirmed_leaves_no_grant() {
     let mut world = cluster();
-    let first = world.ask(2, RetryIdentity::None, acquire("a", 0));
+    let first = world.submit(2, RetryIdentity::None, acquire("a", 0));
     world.run(MS);
-    let second = world.ask(3, RetryIdentity::None, acquire("a", 60_000));
+    let second = world.submit(3, RetryIdentity::None, acquire("a", 60_000));
     world.run(MS);
     world.cut.push((3, 1)); // the confirm will be late
     let proof = proof(&grant(&world, first));
-    world.ask(2, RetryIdentity::None, ClientRequest::release(proof));
+    world.submit(2, RetryIdentity::None, ClientRequest::release(proof));
     world.run(MS * 5);
     assert!(matches!(world.answer(second), Answer::Queued { .. }));
-    world.step(3, gone(second));
+    world.step(3, caller_gone(second));
     world.deliver(); // the cancel is lost too, so that the confirm comes before it
     world.cut.clear();
     world.run(MS * 1_000);
@@ -208,8 +208,8 @@ fn a_waiter_that_goes_away_while_it_is_confirmed_leaves_no_grant() {
 fn a_grant_whose_caller_went_away_is_given_back() {
     let mut world = cluster();
     world.cut.push((1, 2)); // the answer will be late
-    let tag = world.ask(2, RetryIdentity::None, acquire("a", 0));
-    world.step(2, gone(tag));
+    let tag = world.submit(2, RetryIdentity::None, acquire("a", 0));
+    world.step(2, caller_gone(tag));
     world.cut.clear();
     world.run(MS * 500);
     assert!(view(&mut world, 1, "a").holders.is_empty());
@@ -223,7 +223,7 @@ fn shared_by_two(world: &mut World) -> ([(Grant, Token); 2], ClientRequest) {
         let key = acquire.parts.first().key.clone();
         acquire.parts = LockSet::one(key, Mode::Shared);
     }
-    let tags = [2, 2].map(|node| world.ask(node, RetryIdentity::None, share.clone()));
+    let tags = [2, 2].map(|node| world.submit(node, RetryIdentity::None, share.clone()));
     world.run(MS);
     let grants = tags.map(|tag| grant(world, tag));
     let Proof {
@@ -245,15 +245,15 @@ fn shared_by_two(world: &mut World) -> ([(Grant, Token); 2], ClientRequest) {
 fn a_holder_that_goes_away_while_it_converts_is_not_robbed() {
     let mut world = cluster();
     let ([one, other], convert) = shared_by_two(&mut world);
-    world.ask(
+    world.submit(
         2,
         RetryIdentity::None,
         ClientRequest::release(proof(&other)),
     );
     world.run(MS);
     world.cut.push((1, 2)); // the answer will be late
-    let tag = world.ask(2, RetryIdentity::None, convert);
-    world.step(2, gone(tag));
+    let tag = world.submit(2, RetryIdentity::None, convert);
+    world.step(2, caller_gone(tag));
     world.cut.clear();
     world.run(MS * 500);
     let holders = view(&mut world, 1, "a").holders;
@@ -265,17 +265,17 @@ fn a_holder_that_goes_away_while_it_converts_is_not_robbed() {
 fn nor_is_one_that_goes_away_while_it_is_confirmed() {
     let mut world = cluster();
     let ([_, other], convert) = shared_by_two(&mut world);
-    let waits = world.ask(2, RetryIdentity::None, convert.clone());
+    let waits = world.submit(2, RetryIdentity::None, convert.clone());
     world.run(MS);
     assert!(matches!(world.answer(waits), Answer::Queued { .. }));
     world.cut.push((2, 1)); // the confirm will be late
-    world.ask(
+    world.submit(
         3,
         RetryIdentity::None,
         ClientRequest::release(proof(&other)),
     );
     world.run(MS * 5);
-    world.step(2, gone(waits));
+    world.step(2, caller_gone(waits));
     world.deliver(); // the cancel is lost too, so that the confirm comes before it
     world.cut.clear();
     world.run(MS * 1_000);
@@ -287,7 +287,7 @@ fn nor_is_one_that_goes_away_while_it_is_confirmed() {
 #[test]
 fn a_wrong_proof_reaches_no_log() {
     let mut world = cluster();
-    let tag = world.ask(2, RetryIdentity::None, acquire("a", 0));
+    let tag = world.submit(2, RetryIdentity::None, acquire("a", 0));
     world.run(MS);
     let right = proof(&grant(&world, tag));
     let before = world.nodes[&1].view().accepted;
@@ -314,7 +314,7 @@ fn a_wrong_proof_reaches_no_log() {
         },
     ];
     for proof in wrong {
-        let tag = world.ask(2, RetryIdentity::None, ClientRequest::release(proof));
+        let tag = world.submit(2, RetryIdentity::None, ClientRequest::release(proof));
         assert_eq!(world.reply(tag), Some(&Reply::Failed(Failure::BadProof)));
     }
     assert_eq!(
@@ -322,7 +322,7 @@ fn a_wrong_proof_reaches_no_log() {
         before,
         "nothing was proposed"
     );
-    let tag = world.ask(3, RetryIdentity::None, ClientRequest::release(right));
+    let tag = world.submit(3, RetryIdentity::None, ClientRequest::release(right));
     world.run(MS);
     assert!(
         matches!(world.answer(tag), Answer::Released { .. }),
@@ -339,7 +339,7 @@ fn a_session_is_resumed_with_its_secret_only() {
         threads: false,
         grace_ms: None,
     };
-    let tag = world.ask(2, RetryIdentity::None, open);
+    let tag = world.submit(2, RetryIdentity::None, open);
     world.run(MS);
     let Some(Reply::Decided {
         answer: Answer::SessionOpened { session, .. },
@@ -349,12 +349,12 @@ fn a_session_is_resumed_with_its_secret_only() {
     else {
         panic!("no session: {:?}", world.reply(tag));
     };
-    let right = world.ask(
+    let right = world.submit(
         3,
         RetryIdentity::None,
         ClientRequest::Resume { session, secret },
     );
-    let wrong = world.ask(
+    let wrong = world.submit(
         3,
         RetryIdentity::None,
         ClientRequest::Resume {
@@ -369,9 +369,9 @@ fn a_session_is_resumed_with_its_secret_only() {
 #[test]
 fn a_retry_at_another_server_gets_the_same_grant() {
     let mut world = cluster();
-    let first = world.ask(2, key(7), acquire("a", 0));
+    let first = world.submit(2, key(7), acquire("a", 0));
     world.run(MS);
-    let again = world.ask(3, key(7), acquire("a", 0));
+    let again = world.submit(3, key(7), acquire("a", 0));
     world.run(MS);
     let (one, two) = (grant(&world, first), grant(&world, again));
     assert_eq!((one.0.fence, one.1), (two.0.fence, two.1));
@@ -382,7 +382,7 @@ fn a_retry_at_another_server_gets_the_same_grant() {
 fn a_leader_that_dies_with_a_request_loses_nothing_and_does_nothing_twice() {
     let mut world = cluster();
     world.cut.extend([(2, 3), (3, 2), (1, 3), (3, 1), (1, 2)]);
-    let tag = world.ask(2, RetryIdentity::None, acquire("a", 0));
+    let tag = world.submit(2, RetryIdentity::None, acquire("a", 0));
     world.run(MS);
     assert!(
         world.reply(tag).is_none(),
@@ -404,7 +404,7 @@ fn a_read_sees_every_write_that_was_answered_before() {
     let mut world = cluster();
     for round in 0..20 {
         let path = alloc::format!("k{round}");
-        let tag = world.ask(1 + round % 3, RetryIdentity::None, acquire(&path, 0));
+        let tag = world.submit(1 + round % 3, RetryIdentity::None, acquire(&path, 0));
         world.run(MS);
         let fence = grant(&world, tag).0.fence;
         let view = view(&mut world, 1 + (round + 1) % 3, &path);
@@ -422,7 +422,7 @@ fn a_cut_off_leader_answers_no_read() {
     let ask = ClientRequest::Read(Query::Inspect {
         key: Key::from_path("a").unwrap(),
     });
-    let tag = world.ask(1, RetryIdentity::None, ask);
+    let tag = world.submit(1, RetryIdentity::None, ask);
     world.run(MS * 100);
     assert_eq!(
         world.nodes[&1].view().role,
@@ -455,13 +455,13 @@ fn without_a_quorum_requests_are_soon_refused() {
         let key = Key::from_path("a").unwrap();
         ClientRequest::Read(Query::Inspect { key })
     };
-    let early = [acquire("a", 0), read()].map(|ask| world.ask(3, RetryIdentity::None, ask));
+    let early = [acquire("a", 0), read()].map(|ask| world.submit(3, RetryIdentity::None, ask));
     world.run(MS * 1000);
     assert!(early.iter().all(|tag| world.reply(*tag).is_none()));
-    world.run(LEADER_PATIENCE);
+    world.run(LEADERLESS_TIMEOUT);
     assert!(early.iter().all(|tag| world.reply(*tag) == refused));
     for ask in [acquire("a", 0), read()] {
-        let tag = world.ask(3, RetryIdentity::None, ask);
+        let tag = world.submit(3, RetryIdentity::None, ask);
         assert_eq!(world.reply(tag), refused);
     }
 }
@@ -469,7 +469,7 @@ fn without_a_quorum_requests_are_soon_refused() {
 #[test]
 fn a_lease_ends_when_it_should_and_not_before() {
     let mut world = cluster();
-    let tag = world.ask(2, RetryIdentity::None, acquire("a", 0));
+    let tag = world.submit(2, RetryIdentity::None, acquire("a", 0));
     world.run(MS);
     grant(&world, tag);
     world.run(MS * 9_000);
@@ -484,7 +484,7 @@ fn a_lease_ends_when_it_should_and_not_before() {
 #[test]
 fn a_change_of_leader_neither_ends_nor_doubles_a_lease() {
     let mut world = cluster();
-    let tag = world.ask(2, RetryIdentity::None, acquire("a", 0));
+    let tag = world.submit(2, RetryIdentity::None, acquire("a", 0));
     world.run(MS * 5_000);
     world.nodes.remove(&1);
     world.run(MS * 4_500);
@@ -505,7 +505,7 @@ fn everything_acknowledged_is_there_after_all_restart() {
     let mut granted = Vec::new();
     for number in 0..700_u32 {
         let (path, server) = (alloc::format!("k{number}"), u64::from(number % 3) + 1);
-        let tag = world.ask(server, key(u128::from(number)), acquire(&path, 0));
+        let tag = world.submit(server, key(u128::from(number)), acquire(&path, 0));
         world.run(MS);
         granted.push((path, grant(&world, tag).0.fence));
     }
@@ -543,7 +543,7 @@ fn a_follower_that_was_away_catches_up_from_the_log() {
     let mut world = cluster();
     world.isolate(3);
     for number in 0..5000_u32 {
-        world.ask(
+        world.submit(
             1,
             RetryIdentity::None,
             acquire(&alloc::format!("k{}", number % 10), 0),
@@ -578,8 +578,8 @@ fn what_was_decided_too_late_for_a_caller_without_a_name_is_undone() {
     }
     // The leader has the request, but cannot decide it until the caller's server has given up.
     world.cut.extend([(1, 2), (1, 3), (2, 3), (3, 2), (3, 1)]);
-    let tag = world.ask(2, RetryIdentity::None, forever);
-    world.run(REQUEST_PATIENCE + MS * 500);
+    let tag = world.submit(2, RetryIdentity::None, forever);
+    world.run(REQUEST_TIMEOUT + MS * 500);
     assert_eq!(world.reply(tag), Some(&Reply::Failed(Failure::CutOff)));
     world.cut.clear();
     world.run(MS * 3000);
@@ -593,23 +593,23 @@ fn what_was_decided_too_late_for_a_caller_without_a_name_is_undone() {
 fn a_command_whose_number_is_forgotten_is_not_waited_for() {
     let mut world = cluster();
     world.is_lost = |from, message| from == 2 && matches!(message, Message::Forward { .. });
-    let stuck = world.ask(2, RetryIdentity::None, acquire("a", 0));
+    let stuck = world.submit(2, RetryIdentity::None, acquire("a", 0));
     world.is_lost = |_, _| false;
     let node = world.nodes.get_mut(&2).unwrap();
     let cancel = Operation::Cancel {
         ticket: TicketId::new(1),
     };
-    node.order(ZoneId::default(), cancel);
+    node.propose_internal(ZoneId::default(), cancel);
     node.effects.clear();
     for _ in 0..=COMMAND_ID_WINDOW {
         node.pending.next_command_id();
     }
-    let other = world.ask(2, RetryIdentity::None, acquire("b", 0));
+    let other = world.submit(2, RetryIdentity::None, acquire("b", 0));
     world.run(MS * 300);
     grant(&world, other);
     world.run(MS * 300);
     let unknown = Reply::Failed(Failure::Unknown);
     assert_eq!(world.reply(stuck), Some(&unknown));
-    let waiting = world.nodes[&2].pending.commands();
+    let waiting = world.nodes[&2].pending.command_count();
     assert_eq!(waiting, 0, "and the order was done under another number");
 }

@@ -7,7 +7,7 @@ use crate::node::input::{Admin, Proof, Token, Verify, Watch, Watched};
 use crate::node::output::AuditReason;
 use crate::protocol::answer::Refusal;
 use crate::protocol::command::{Cause, Configure, Force, Kill, Write};
-use crate::protocol::key::locks_named;
+use crate::protocol::key::parse_pattern;
 use crate::protocol::lock_set::Part;
 use crate::query::{EventQuery, Listing, Scope, SessionQuery, TicketQuery};
 use alloc::boxed::Box;
@@ -26,16 +26,21 @@ mod session_checks;
 const YEAR_MS: u64 = 365 * 24 * 3_600_000;
 
 fn configure(world: &mut World, change: Change) {
-    let seen = world.nodes[&1].view().machine.shared().mark().change;
-    let ask = configured(seen, change);
+    let seen = world.nodes[&1]
+        .view()
+        .machine
+        .shared_config()
+        .version()
+        .change;
+    let ask = configure_request(seen, change);
     let before = core::mem::replace(&mut world.principal, Principal::Local);
-    let tag = world.ask(1, RetryIdentity::None, ask);
+    let tag = world.submit(1, RetryIdentity::None, ask);
     world.run(MS * 20);
     assert!(matches!(world.answer(tag), Answer::Configured { .. }));
     world.principal = before;
 }
 
-fn configured(expect: ChangeId, change: Change) -> ClientRequest {
+fn configure_request(expect: ChangeId, change: Change) -> ClientRequest {
     ClientRequest::Admin(Admin::Configure(Configure {
         expect,
         by: String::new(),
@@ -44,7 +49,7 @@ fn configured(expect: ChangeId, change: Change) -> ClientRequest {
 }
 
 fn right(verb: Verb, locks: &str, zone: Option<u32>) -> Right {
-    let locks = locks_named(locks).unwrap();
+    let locks = parse_pattern(locks).unwrap();
     let zone = zone.map(ZoneId::new);
     let quota = UserQuota::NONE;
     Right {
@@ -87,12 +92,12 @@ fn world() -> World {
     world
 }
 
-fn ask_as(world: &mut World, user: &str, ask: ClientRequest) -> Reply {
+fn request_as(world: &mut World, user: &str, ask: ClientRequest) -> Reply {
     world.principal = match user {
         "" => Principal::Local,
         user => key_of(user),
     };
-    let tag = world.ask(1, RetryIdentity::None, ask);
+    let tag = world.submit(1, RetryIdentity::None, ask);
     world.run(MS * 20);
     world.principal = Principal::Local;
     world.reply(tag).expect("it is answered").clone()
@@ -103,7 +108,7 @@ fn path(name: &str) -> Key {
 }
 
 fn granted(world: &mut World, user: &str, ask: ClientRequest) -> Proof {
-    match ask_as(world, user, ask) {
+    match request_as(world, user, ask) {
         Reply::Decided {
             answer: Answer::Granted(grant),
             token: Some(token),
@@ -122,7 +127,7 @@ fn cause() -> Cause {
     Cause { by, reason }
 }
 
-fn past_of(lock: &str) -> EventQuery {
+fn event_query(lock: &str) -> EventQuery {
     EventQuery {
         of: Scope::Lock(path(lock)),
         after: None,
@@ -140,7 +145,7 @@ fn queries(lock: &str) -> [Query; 10] {
         Query::Inspect { key: key() },
         Query::Verify(Verify::fence(key(), fence)),
         Query::List(Listing::default()),
-        Query::Events(past_of(lock)),
+        Query::Events(event_query(lock)),
         Query::Position { ticket },
         Query::Sessions(SessionQuery::default()),
         Query::SessionContents {
@@ -152,7 +157,7 @@ fn queries(lock: &str) -> [Query; 10] {
 }
 
 /// Operations on locks for which the client needs no grant.
-fn others(lock: &str) -> [ClientRequest; 7] {
+fn grantless_requests(lock: &str) -> [ClientRequest; 7] {
     let key = || path(lock);
     let (fence, session, after_ms) = (Fence::new(7), SessionId::new(7), None);
     [
@@ -182,7 +187,7 @@ fn others(lock: &str) -> [ClientRequest; 7] {
             fence: None,
         },
         ClientRequest::Admin(Admin::HandOver { to: None }),
-        configured(ChangeId::new(0), Change::Policy(Policy::default())),
+        configure_request(ChangeId::new(0), Change::Policy(Policy::default())),
     ]
 }
 
@@ -224,7 +229,7 @@ pub(super) fn samples(lock: &str) -> Vec<ClientRequest> {
         },
         ClientRequest::KeepAlive { session },
         ClientRequest::CloseSession { session },
-        watch(Watched::Locks(past_of(lock))),
+        watch(Watched::Locks(event_query(lock))),
         watch(Watched::Position { ticket, position }),
         ClientRequest::Servers,
         ClientRequest::Me,
@@ -239,14 +244,17 @@ pub(super) fn samples(lock: &str) -> Vec<ClientRequest> {
     ];
     let reads = queries(lock).into_iter();
     let reads = reads.flat_map(|query| [true, false].map(|stale| query.clone().ask(stale)));
-    let asks = asks.into_iter().chain(others(lock)).chain(reads);
+    let asks = asks
+        .into_iter()
+        .chain(grantless_requests(lock))
+        .chain(reads);
     asks.chain(reserved_names::samples(&key(), &proof()))
         .collect()
 }
 
 /// The verbs that allow a request about a lock under `deploy/`, and whether a rule must name that
 /// lock.
-fn allowed(ask: &ClientRequest) -> (&'static [Verb], bool) {
+fn allowing_verbs(ask: &ClientRequest) -> (&'static [Verb], bool) {
     const ANY: &[Verb] = &Verb::ALL;
     const LOCK: &[Verb] = &[Verb::Lock, Verb::Admin];
     const FORCE: &[Verb] = &[Verb::Force, Verb::Admin];
@@ -277,7 +285,7 @@ fn allowed(ask: &ClientRequest) -> (&'static [Verb], bool) {
         | ClientRequest::DropFailedItem { .. } => (FORCE, true),
         ClientRequest::Kill(_) => (FORCE, false),
         ClientRequest::Admin(_) | ClientRequest::Elsewhere { .. } => (ADMIN, false),
-        ClientRequest::Explain { ask, .. } => allowed(ask),
+        ClientRequest::Explain { ask, .. } => allowing_verbs(ask),
         ClientRequest::Watch(watch) => (ANY, matches!(watch.what, Watched::Locks(_))),
         ClientRequest::Read(query) | ClientRequest::Stale(query) => match query {
             Query::Config | Query::Snapshot | Query::Explain(_) => (ADMIN, false),
@@ -295,7 +303,7 @@ fn allowed(ask: &ClientRequest) -> (&'static [Verb], bool) {
 }
 
 /// Counts the variants of requests and queries.
-fn kinds(asks: &[ClientRequest]) -> usize {
+fn count_variants(asks: &[ClientRequest]) -> usize {
     let inner = |ask: &ClientRequest| match ask {
         ClientRequest::Read(query) | ClientRequest::Stale(query) => core::mem::discriminant(query),
         _ => core::mem::discriminant(&Query::Config),
@@ -311,14 +319,18 @@ fn kinds(asks: &[ClientRequest]) -> usize {
 #[test]
 fn every_command_is_allowed_exactly_to_users_with_the_right() {
     let mut world = world();
-    assert_eq!(kinds(&samples("deploy/prod")), 53, "each command is tried");
+    assert_eq!(
+        count_variants(&samples("deploy/prod")),
+        53,
+        "each command is tried"
+    );
     for lock in ["deploy/prod", "billing/7"] {
         for ask in samples(lock) {
-            let (verbs, names_lock) = allowed(&ask);
+            let (verbs, names_lock) = allowing_verbs(&ask);
             for user in Verb::ALL {
                 let is_allowed = verbs.contains(&user)
                     && (user == Verb::Admin || !names_lock || lock == "deploy/prod");
-                let reply = ask_as(&mut world, user.name(), ask.clone());
+                let reply = request_as(&mut world, user.name(), ask.clone());
                 assert_eq!(
                     is_forbidden(&reply),
                     !is_allowed,
@@ -326,7 +338,7 @@ fn every_command_is_allowed_exactly_to_users_with_the_right() {
                 );
             }
             // A client of a plain port has all rights.
-            assert!(!is_forbidden(&ask_as(&mut world, "", ask)));
+            assert!(!is_forbidden(&request_as(&mut world, "", ask)));
         }
     }
 }
@@ -334,8 +346,13 @@ fn every_command_is_allowed_exactly_to_users_with_the_right() {
 #[test]
 fn only_the_clusters_secret_lets_servers_in() {
     let mut world = world();
-    let seen = world.nodes[&1].view().machine.shared().mark().change;
-    let invite = configured(
+    let seen = world.nodes[&1]
+        .view()
+        .machine
+        .shared_config()
+        .version()
+        .change;
+    let invite = configure_request(
         seen,
         Change::Invite {
             secret_hash: [7; 32],
@@ -344,12 +361,16 @@ fn only_the_clusters_secret_lets_servers_in() {
             ttl_ms: 1000,
         },
     );
-    assert!(is_forbidden(&ask_as(&mut world, "admin", invite.clone())));
+    assert!(is_forbidden(&request_as(
+        &mut world,
+        "admin",
+        invite.clone()
+    )));
     world.principal = Principal::Root;
-    let tag = world.ask(1, RetryIdentity::None, invite);
+    let tag = world.submit(1, RetryIdentity::None, invite);
     world.run(MS * 20);
     assert!(matches!(world.answer(tag), Answer::Configured { .. }));
-    let shared = world.nodes[&1].view().machine.shared();
+    let shared = world.nodes[&1].view().machine.shared_config();
     let by = shared.history().next_back().map(|change| &*change.by);
     assert_eq!(by, Some("root"), "the history names the user");
 }
@@ -361,20 +382,20 @@ fn a_refusal_names_the_user_the_operation_and_how_to_allow_it() {
         Reply::Failed(failure) => alloc::format!("{failure}"),
         other => panic!("{other:?}"),
     };
-    let refused = said(ask_as(&mut world, "lock", acquire("billing/7", 0)));
+    let refused = said(request_as(&mut world, "lock", acquire("billing/7", 0)));
     let told = "user lock may not lock billing/7 in zone default; an admin can allow it: \
                 tenure user allow 'lock' 'lock billing/7'";
     assert_eq!(refused, told);
-    let unknown = said(ask_as(&mut world, "unknown", acquire("a", 0)));
+    let unknown = said(request_as(&mut world, "unknown", acquire("a", 0)));
     assert!(unknown.starts_with("unknown API key"), "{unknown}");
     world.principal = Principal::Anonymous;
-    let tag = world.ask(1, RetryIdentity::None, ClientRequest::Servers);
+    let tag = world.submit(1, RetryIdentity::None, ClientRequest::Servers);
     let anonymous = said(world.reply(tag).unwrap().clone());
     assert!(anonymous.starts_with("not authenticated"), "{anonymous}");
 }
 
 /// A claim on a lock that users may see, and on one that they may not see.
-fn half_hidden(world: &mut World) -> Proof {
+fn half_hidden_claim(world: &mut World) -> Proof {
     let parts = ["deploy/prod", "secret/x"].map(|name| Part {
         key: path(name),
         mode: Mode::Exclusive,
@@ -387,8 +408,8 @@ fn half_hidden(world: &mut World) -> Proof {
 }
 
 /// The answer to a user. Asserts that it never mentions a hidden lock.
-fn shown(world: &mut World, query: Query) -> Reply {
-    let reply = ask_as(world, "read", ClientRequest::Read(query));
+fn query_as_user(world: &mut World, query: Query) -> Reply {
+    let reply = request_as(world, "read", ClientRequest::Read(query));
     let text = alloc::format!("{reply:?}");
     assert!(!text.contains("secret"), "{text}");
     reply
@@ -397,26 +418,26 @@ fn shown(world: &mut World, query: Query) -> Reply {
 #[test]
 fn answers_leave_out_the_locks_that_a_user_may_not_see() {
     let mut world = world();
-    let proof = half_hidden(&mut world);
-    ask_as(&mut world, "", acquire("secret/y", 0));
+    let proof = half_hidden_claim(&mut world);
+    request_as(&mut world, "", acquire("secret/y", 0));
     let key = path("deploy/prod");
-    let lock = shown(&mut world, Query::Inspect { key: key.clone() });
+    let lock = query_as_user(&mut world, Query::Inspect { key: key.clone() });
     assert!(matches!(lock, Reply::Lock { view, .. } if view.holders[0].others.is_empty()));
     let verify = Verify::fence(key, proof.fence);
-    shown(&mut world, Query::Verify(verify));
+    query_as_user(&mut world, Query::Verify(verify));
     let limit = 1;
     let listing = Listing {
         limit,
         ..Listing::default()
     };
-    let listed = shown(&mut world, Query::List(listing));
+    let listed = query_as_user(&mut world, Query::List(listing));
     assert!(matches!(listed, Reply::Locks { page, .. } if page.locks.len() == 1 && !page.more));
     let (prefix, selector) = (Bytes::new(), None);
     let query = EventQuery {
         of: Scope::Locks { prefix, selector },
-        ..past_of("a")
+        ..event_query("a")
     };
-    let page = shown(&mut world, Query::Events(query));
+    let page = query_as_user(&mut world, Query::Events(query));
     assert!(matches!(page, Reply::Events { page, .. } if page.transitions.len() == 1));
     // The user may not take the claim either, because it has another lock that the request does not
     // name.
@@ -426,7 +447,7 @@ fn answers_leave_out_the_locks_that_a_user_may_not_see() {
         after_ms: None,
         cause: cause(),
     };
-    let refused = ask_as(&mut world, "force", ClientRequest::Force(force));
+    let refused = request_as(&mut world, "force", ClientRequest::Force(force));
     assert!(is_forbidden(&refused) && !alloc::format!("{refused:?}").contains("secret"));
 }
 
@@ -434,8 +455,8 @@ fn answers_leave_out_the_locks_that_a_user_may_not_see() {
 #[test]
 fn a_claim_that_a_user_may_not_see_is_not_there() {
     let mut world = world();
-    half_hidden(&mut world);
-    let waits = ask_as(&mut world, "", acquire("secret/x", 10_000));
+    half_hidden_claim(&mut world);
+    let waits = request_as(&mut world, "", acquire("secret/x", 10_000));
     let Reply::Decided {
         answer: Answer::Queued { ticket, .. },
         ..
@@ -448,21 +469,21 @@ fn a_claim_that_a_user_may_not_see_is_not_there() {
         limit,
         ..TicketQuery::default()
     };
-    let all = shown(&mut world, Query::Waiting(crowd));
+    let all = query_as_user(&mut world, Query::Waiting(crowd));
     assert!(matches!(all, Reply::Waiting { page, .. } if page.claims.is_empty()));
     for ticket in [ticket, TicketId::new(3)] {
-        let place = ask_as(
+        let place = request_as(
             &mut world,
             "read",
             ClientRequest::Read(Query::Position { ticket }),
         );
         assert!(matches!(place, Reply::Position { place: None, .. }));
-        let cancelled = ask_as(&mut world, "lock", ClientRequest::Cancel { ticket });
+        let cancelled = request_as(&mut world, "lock", ClientRequest::Cancel { ticket });
         let refused = Answer::Refused(Refusal::NoSuchTicket);
         assert!(matches!(cancelled, Reply::Decided { answer, .. } if answer == refused));
     }
     let machine = world.nodes[&1].view().machine;
-    assert!(machine.ticket(ZoneId::new(0), ticket).is_some());
+    assert!(machine.ticket_view(ZoneId::new(0), ticket).is_some());
 }
 
 #[test]
@@ -490,7 +511,7 @@ fn a_zone_that_a_user_may_not_see_is_like_one_that_there_is_not() {
             zone,
             ask: Box::new(ask.clone()),
         };
-        let none = ask_as(&mut world, "lock", elsewhere);
+        let none = request_as(&mut world, "lock", elsewhere);
         let (tag, mut input) = world.request(RetryIdentity::None, ask.clone());
         if let Input::Request { request, .. } = &mut input {
             (request.zone, request.principal) = (ZoneId::new(1), key_of("lock"));
@@ -508,7 +529,7 @@ fn a_zone_that_a_user_may_not_see_is_like_one_that_there_is_not() {
     }
     let ask = Box::new(acquire("a", 0));
     let zone = "nowhere".into();
-    let admin = ask_as(&mut world, "admin", ClientRequest::Elsewhere { zone, ask });
+    let admin = request_as(&mut world, "admin", ClientRequest::Elsewhere { zone, ask });
     assert_eq!(admin, Reply::Failed(Failure::NoSuchZone));
 }
 
@@ -526,7 +547,7 @@ fn a_right_that_is_taken_back_counts_at_once() {
         wait_ms: 1_000,
     });
     world.principal = key_of("lock");
-    let watched = world.ask(1, RetryIdentity::None, watch);
+    let watched = world.submit(1, RetryIdentity::None, watch);
     let user = String::from("lock");
     let rule = Rule {
         user: user.clone(),
@@ -537,8 +558,8 @@ fn a_right_that_is_taken_back_counts_at_once() {
         proof: proof.clone(),
         ttl_ms: None,
     };
-    assert!(is_forbidden(&ask_as(&mut world, "lock", renew)));
-    let released = ask_as(&mut world, "lock", ClientRequest::release(proof));
+    assert!(is_forbidden(&request_as(&mut world, "lock", renew)));
+    let released = request_as(&mut world, "lock", ClientRequest::release(proof));
     assert!(matches!(
         released,
         Reply::Decided {
@@ -549,7 +570,7 @@ fn a_right_that_is_taken_back_counts_at_once() {
     world.run(MS * 1_100);
     assert!(world.reply(watched).is_some_and(is_forbidden));
     configure(&mut world, Change::RemoveUser(user));
-    let gone = ask_as(&mut world, "lock", ClientRequest::Servers);
+    let gone = request_as(&mut world, "lock", ClientRequest::Servers);
     assert!(matches!(gone, Reply::Failed(Failure::Unauthenticated(_))));
 }
 
@@ -573,15 +594,20 @@ fn rights_that_warn_refuse_nothing_and_say_what_they_would() {
         "clients without an API key would be refused, too"
     );
     // Rights that are given during a trial without enforcement would outlast it.
-    let seen = world.nodes[&1].view().machine.shared().mark().change;
+    let seen = world.nodes[&1]
+        .view()
+        .machine
+        .shared_config()
+        .version()
+        .change;
     let admin = Change::Allow(Rule {
         user: "lock".into(),
         right: Right::ADMIN,
     });
-    let reply = ask_as(&mut world, "lock", configured(seen, admin));
+    let reply = request_as(&mut world, "lock", configure_request(seen, admin));
     assert!(is_forbidden(&reply), "{reply:?}");
     world.principal = Principal::Anonymous;
-    let tag = world.ask(1, RetryIdentity::None, ClientRequest::Servers);
+    let tag = world.submit(1, RetryIdentity::None, ClientRequest::Servers);
     assert!(matches!(
         world.reply(tag),
         Some(Reply::Failed(Failure::Unauthenticated(_)))

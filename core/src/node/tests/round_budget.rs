@@ -18,7 +18,7 @@ fn started(size: u64) -> World {
 }
 
 /// Gives requests to server 1 in one round.
-fn ask_at_once(world: &mut World, asks: impl Iterator<Item = ClientRequest>) -> Vec<Tag> {
+fn submit_in_one_round(world: &mut World, asks: impl Iterator<Item = ClientRequest>) -> Vec<Tag> {
     let (tags, inputs): (Vec<Tag>, Vec<Input>) = asks
         .map(|ask| world.request(RetryIdentity::None, ask))
         .unzip();
@@ -28,10 +28,10 @@ fn ask_at_once(world: &mut World, asks: impl Iterator<Item = ClientRequest>) -> 
 }
 
 fn flood(world: &mut World) -> Vec<Tag> {
-    ask_at_once(world, (0..FLOOD).map(|nth| acquire(&format!("{nth}"), 0)))
+    submit_in_one_round(world, (0..FLOOD).map(|nth| acquire(&format!("{nth}"), 0)))
 }
 
-fn held(world: &World, node: u64) -> usize {
+fn held_count(world: &World, node: u64) -> usize {
     world.nodes[&node].machine.locks_len()
 }
 
@@ -39,15 +39,15 @@ fn held(world: &World, node: u64) -> usize {
 fn longest_round(world: &mut World, node: u64, locks: usize) -> usize {
     let mut longest = 0;
     for _ in 0..1000 {
-        let before = held(world, node);
+        let before = held_count(world, node);
         if before == locks {
             return longest;
         }
         world.now = world.nodes[&node].wake_at().unwrap().max(world.now);
         world.step(node, Input::Tick);
-        longest = longest.max(before.abs_diff(held(world, node)));
+        longest = longest.max(before.abs_diff(held_count(world, node)));
     }
-    panic!("it has {} locks", held(world, node))
+    panic!("it has {} locks", held_count(world, node))
 }
 
 fn proof(world: &World, tag: Tag) -> Proof {
@@ -65,7 +65,7 @@ fn proof(world: &World, tag: Tag) -> Proof {
 fn a_flood_is_applied_in_pieces() {
     let mut world = started(1);
     flood(&mut world);
-    assert!(held(&world, 1) <= ROUND_MAX);
+    assert!(held_count(&world, 1) <= ROUND_MAX);
     assert!(longest_round(&mut world, 1, FLOOD) <= ROUND_MAX);
 }
 
@@ -87,7 +87,7 @@ fn a_follower_catches_up_in_pieces() {
     world.isolate(3);
     flood(&mut world);
     world.run(MS);
-    assert_eq!((held(&world, 1), held(&world, 3)), (FLOOD, 0));
+    assert_eq!((held_count(&world, 1), held_count(&world, 3)), (FLOOD, 0));
     let (leader, first) = (&world.nodes[&1], world.nodes[&3].view().decided.next());
     let decided = leader.view().decided;
     let entries = (first.get()..=decided.get()).map(|slot| leader.decided_entry(Slot::new(slot)));
@@ -107,7 +107,7 @@ fn a_follower_catches_up_in_pieces() {
         },
     );
     assert_eq!(world.nodes[&3].view().decided, decided);
-    assert!(held(&world, 3) <= ROUND_MAX);
+    assert!(held_count(&world, 3) <= ROUND_MAX);
     assert!(longest_round(&mut world, 3, FLOOD) <= ROUND_MAX);
 }
 
@@ -123,25 +123,25 @@ fn an_entry_has_few_commands_with_many_keys() {
         ClientRequest::Acquire(Acquire::of(parts, Lifetime::Static))
     };
     let mut world = started(1);
-    let tags = ask_at_once(&mut world, (0..100).map(claim));
-    assert!(held(&world, 1) <= 2048 && longest_round(&mut world, 1, 6400) <= 2048);
+    let tags = submit_in_one_round(&mut world, (0..100).map(claim));
+    assert!(held_count(&world, 1) <= 2048 && longest_round(&mut world, 1, 6400) <= 2048);
     let releases = tags
         .iter()
         .map(|tag| ClientRequest::release(proof(&world, *tag)));
     let releases: Vec<ClientRequest> = releases.collect();
-    ask_at_once(&mut world, releases.into_iter());
-    assert!(held(&world, 1) >= 6400 - 2048 && longest_round(&mut world, 1, 0) <= 2048);
+    submit_in_one_round(&mut world, releases.into_iter());
+    assert!(held_count(&world, 1) >= 6400 - 2048 && longest_round(&mut world, 1, 0) <= 2048);
 }
 
 #[test]
 fn a_renewal_and_a_claim_of_another_zone_overtake_a_flood_that_keeps_its_order() {
     let mut world = started(1);
-    let lease = world.ask(1, RetryIdentity::None, acquire("lease", 0));
+    let lease = world.submit(1, RetryIdentity::None, acquire("lease", 0));
     let (proof, ttl_ms) = (proof(&world, lease), None);
     let flood = flood(&mut world);
     // Rounds without a tick, in which the flood must stay in the queue.
     (0..4).for_each(|_| world.step(1, Input::Flush));
-    let renewal = world.ask(
+    let renewal = world.submit(
         1,
         RetryIdentity::None,
         ClientRequest::Renew { proof, ttl_ms },
@@ -165,7 +165,7 @@ fn with_queues(commands: usize, waiters: usize, proposals: usize) -> World {
     let mut limits = NodeLimits::default();
     (limits.queues.commands, limits.queues.waiters) = (commands, waiters);
     limits.bounds.proposals = proposals;
-    let mut world = World::limited(3, None, limits);
+    let mut world = World::with_limits(3, None, limits);
     world.run(MS * 500);
     world
 }
@@ -182,7 +182,7 @@ fn in_zone(world: &mut World, zone: u32, ask: ClientRequest) -> (Tag, Input) {
 fn a_flood_that_is_refused_leaves_room_for_a_renewal_and_another_zone() {
     for (commands, proposals, node) in [(16, 99, 1), (16, 99, 2), (99, 16, 1), (99, 16, 2)] {
         let mut world = with_queues(commands, 99, proposals);
-        let lease = world.ask(node, RetryIdentity::None, acquire("lease", 0));
+        let lease = world.submit(node, RetryIdentity::None, acquire("lease", 0));
         let (proof, ttl_ms) = (proof(&world, lease), None);
         let flood = (0..40).map(|nth| (0, acquire(&format!("{nth}"), 0)));
         let quiet = [
@@ -206,16 +206,16 @@ fn a_flood_that_is_refused_leaves_room_for_a_renewal_and_another_zone() {
 #[test]
 fn waiters_that_fill_a_server_keep_out_only_claims_of_their_zone() {
     let mut world = with_queues(99, 16, 99);
-    let held = world.ask(1, RetryIdentity::None, acquire("a", 0));
+    let held = world.submit(1, RetryIdentity::None, acquire("a", 0));
     for _ in 0..16 {
-        world.ask(1, RetryIdentity::None, acquire("a", 60_000));
+        world.submit(1, RetryIdentity::None, acquire("a", 60_000));
     }
-    let refused = world.ask(1, RetryIdentity::None, acquire("a", 60_000));
+    let refused = world.submit(1, RetryIdentity::None, acquire("a", 60_000));
     assert_eq!(world.reply(refused), Some(&Reply::Failed(Failure::Busy)));
     let (other, input) = in_zone(&mut world, 1, acquire("a", 60_000));
     world.step(1, input);
     let release = ClientRequest::release(proof(&world, held));
-    let release = world.ask(1, RetryIdentity::None, release);
+    let release = world.submit(1, RetryIdentity::None, release);
     world.run(MS);
     assert!(matches!(world.answer(other), Answer::Granted(_)));
     assert!(matches!(world.answer(release), Answer::Released { .. }));
@@ -229,10 +229,10 @@ fn renewals_that_wait_for_a_hung_disk_keep_their_leases() {
         let parts = LockSet::one(Key::from_path(&format!("l{nth}")).unwrap(), Mode::Exclusive);
         ClientRequest::Acquire(Acquire::of(parts, Lifetime::Lease { ttl_ms: 1000 }))
     };
-    let leases = ask_at_once(&mut world, (0..2 * ENTRY_COST_MAX).map(claim));
+    let leases = submit_in_one_round(&mut world, (0..2 * ENTRY_COST_MAX).map(claim));
     world.run(MS);
     world.hung = Some(1);
-    ask_at_once(
+    submit_in_one_round(
         &mut world,
         (0..2000).map(|nth| acquire(&format!("{nth}"), 0)),
     );
@@ -241,10 +241,10 @@ fn renewals_that_wait_for_a_hung_disk_keep_their_leases() {
         ttl_ms: None,
     });
     let renewals: Vec<ClientRequest> = renewals.collect();
-    let renewals = ask_at_once(&mut world, renewals.into_iter());
+    let renewals = submit_in_one_round(&mut world, renewals.into_iter());
     world.run(MS * 1200);
     world.hung = None;
-    let (through, _) = world.nodes[&1].replica.records();
+    let (through, _) = world.nodes[&1].replica.record_progress();
     world.step(1, Input::Durable { through });
     world.run(MS);
     for tag in renewals {
@@ -255,13 +255,13 @@ fn renewals_that_wait_for_a_hung_disk_keep_their_leases() {
 #[test]
 fn many_waiters_that_leave_are_reported_some_at_a_time() {
     let mut world = with_queues(1024, 1024, 1024);
-    world.ask(1, RetryIdentity::None, acquire("a", 0));
-    let waiters = ask_at_once(&mut world, (0..1000).map(|_| acquire("a", 60_000)));
+    world.submit(1, RetryIdentity::None, acquire("a", 0));
+    let waiters = submit_in_one_round(&mut world, (0..1000).map(|_| acquire("a", 60_000)));
     world.run(MS);
-    assert_eq!(world.nodes[&1].pending.waiters(), 1000);
-    world.gathered.extend(waiters.into_iter().map(gone));
+    assert_eq!(world.nodes[&1].pending.waiter_count(), 1000);
+    world.gathered.extend(waiters.into_iter().map(caller_gone));
     world.step(1, Input::Flush);
-    assert_eq!(world.nodes[&1].pending.commands(), 256);
+    assert_eq!(world.nodes[&1].pending.command_count(), 256);
     world.run(MS);
     assert_eq!(world.nodes[&1].machine.tickets_len(), 0);
 }
@@ -273,17 +273,17 @@ fn the_leader_pauses_between_the_entries_of_a_backlog() {
         let parts = LockSet::one(Key::from_path(&format!("{nth}")).unwrap(), Mode::Exclusive);
         ClientRequest::Acquire(Acquire::of(parts, Lifetime::Lease { ttl_ms: 1000 }))
     };
-    let (batch, entries) = (limits::keys_before(0), 2);
+    let (batch, entries) = (limits::key_budget_for_commands(0), 2);
     let all = entries * batch + 1;
-    ask_at_once(&mut world, (0..all).map(lease));
+    submit_in_one_round(&mut world, (0..all).map(lease));
     world.run(MS * 900);
-    while held(&world, 1) == all {
+    while held_count(&world, 1) == all {
         world.run(MS / 4);
     }
     for ended in 1..=entries {
         world.run(limits::BACKLOG_PAUSE / 2);
-        assert_eq!(held(&world, 1), all - ended * batch);
+        assert_eq!(held_count(&world, 1), all - ended * batch);
         world.run(limits::BACKLOG_PAUSE * 5 / 8);
     }
-    assert_eq!(held(&world, 1), 0);
+    assert_eq!(held_count(&world, 1), 0);
 }

@@ -11,7 +11,7 @@ const TTL_MS: u64 = 60_000;
 fn connected() -> (World, SessionId) {
     let mut world = World::new(3);
     world.run(MS * 100);
-    let tag = world.ask(2, RetryIdentity::None, open());
+    let tag = world.submit(2, RetryIdentity::None, open());
     world.run(MS * 100);
     let Answer::SessionOpened { session, .. } = *world.answer(tag) else {
         panic!("it opens")
@@ -35,7 +35,7 @@ fn a_session_whose_client_hung_up_before_it_opened_ends_soon() {
     world.run(MS * 100);
     let (tag, input) = world.request(RetryIdentity::None, open());
     world.step(2, input);
-    world.step(2, gone(tag));
+    world.step(2, caller_gone(tag));
     world.step(2, Input::Closed { conn: tag.conn });
     world.run(MS * 100);
     assert_eq!(world.nodes[&1].machine.sessions_len(), 1);
@@ -58,7 +58,7 @@ fn keep_alive(world: &mut World, node: u64, conn: u64, session: SessionId) -> In
     gone
 }
 
-fn lives(world: &mut World, session: SessionId) -> bool {
+fn is_alive_later(world: &mut World, session: SessionId) -> bool {
     world.run(MS * 2_500);
     let machine = &world.nodes[&1].machine;
     machine.has_session(ZoneId::default(), session)
@@ -72,11 +72,11 @@ fn a_session_ends_with_the_last_of_its_connections() {
     keep_alive(&mut world, 3, 7, session);
     world.run(MS * 100);
     world.step(2, Input::Closed { conn: 1 });
-    assert!(lives(&mut world, session));
+    assert!(is_alive_later(&mut world, session));
     world.step(2, Input::Closed { conn: 2 });
-    assert!(lives(&mut world, session));
+    assert!(is_alive_later(&mut world, session));
     world.step(3, Input::Closed { conn: 7 });
-    assert!(!lives(&mut world, session));
+    assert!(!is_alive_later(&mut world, session));
 }
 
 /// The keep-alive is on its way to the leader when its connection breaks.
@@ -88,7 +88,7 @@ fn a_connection_that_is_gone_keeps_nothing_alive() {
     world.step(3, Input::Closed { conn: 7 });
     world.run(MS * 100);
     world.step(2, Input::Closed { conn: 1 });
-    assert!(!lives(&mut world, session));
+    assert!(!is_alive_later(&mut world, session));
 }
 
 /// The client came back to the same server. The message that it was gone is decided after its first
@@ -98,21 +98,21 @@ fn a_reconnected_client_counts_as_connected_before_the_log_says_so() {
     let (mut world, session) = connected();
     keep_alive(&mut world, 2, 2, session);
     world.step(2, Input::Closed { conn: 1 });
-    assert!(lives(&mut world, session));
+    assert!(is_alive_later(&mut world, session));
     // The caller of the first keep-alive disconnects. The other connection is open by then.
     let gone = keep_alive(&mut world, 2, 3, session);
     world.step(2, gone);
     keep_alive(&mut world, 2, 4, session);
     world.step(2, Input::Closed { conn: 2 });
     world.step(2, Input::Closed { conn: 3 });
-    assert!(lives(&mut world, session));
+    assert!(is_alive_later(&mut world, session));
 }
 
 /// All clients of the HTTP API share one connection, which never closes.
 #[test]
 fn what_lives_by_no_connection_is_forgotten_while_it_stands() {
     let (mut world, session) = connected();
-    world.ask(
+    world.submit(
         3,
         RetryIdentity::None,
         ClientRequest::CloseSession { session },
@@ -129,7 +129,7 @@ fn what_lives_by_no_connection_is_forgotten_while_it_stands() {
 #[test]
 fn a_server_keeps_nothing_for_a_closed_session() {
     let (mut world, session) = connected();
-    world.ask(
+    world.submit(
         2,
         RetryIdentity::None,
         ClientRequest::CloseSession { session },
@@ -144,23 +144,23 @@ fn a_server_keeps_nothing_for_a_closed_session() {
 
 /// Connection 1 of the second server has many of these requests, and ends. Returns the most commands that
 /// the server has for the log at once.
-fn most_reports(world: &mut World, ask: &ClientRequest) -> usize {
+fn peak_pending_reports(world: &mut World, ask: &ClientRequest) -> usize {
     let (tags, inputs): (Vec<Tag>, Vec<Input>) = (0..3 * OPEN_MAX)
         .map(|_| world.request(RetryIdentity::None, ask.clone()))
         .unzip();
     world.gathered.extend(inputs);
     world.step(2, Input::Flush);
     world.run(MS * 20);
-    world.gathered.extend(tags.into_iter().map(gone));
+    world.gathered.extend(tags.into_iter().map(caller_gone));
     world.step(2, Input::Closed { conn: 1 });
     (0..4).for_each(|_| world.step(2, Input::Tick));
-    world.nodes[&2].pending.commands()
+    world.nodes[&2].pending.command_count()
 }
 
 #[test]
 fn the_sessions_of_a_connection_are_reported_some_at_a_time() {
     let (mut world, _) = connected();
-    assert_eq!(most_reports(&mut world, &open()), OPEN_MAX);
+    assert_eq!(peak_pending_reports(&mut world, &open()), OPEN_MAX);
     world.run(MS * 2_500);
     assert_eq!(world.nodes[&1].machine.sessions_len(), 0);
     assert!(world.nodes[&2].attached.is_empty());
@@ -170,8 +170,11 @@ fn the_sessions_of_a_connection_are_reported_some_at_a_time() {
 fn the_waits_of_a_connection_are_reported_some_at_a_time() {
     let mut world = World::new(3);
     world.run(MS * 100);
-    world.ask(1, RetryIdentity::None, acquire("a", 0));
-    assert_eq!(most_reports(&mut world, &acquire("a", TTL_MS)), OPEN_MAX);
+    world.submit(1, RetryIdentity::None, acquire("a", 0));
+    assert_eq!(
+        peak_pending_reports(&mut world, &acquire("a", TTL_MS)),
+        OPEN_MAX
+    );
     world.run(MS * 20);
     assert_eq!(world.nodes[&1].machine.tickets_len(), 0);
 }
@@ -180,13 +183,13 @@ fn the_waits_of_a_connection_are_reported_some_at_a_time() {
 fn the_commands_of_other_callers_hold_back_no_report() {
     let mut world = World::new(3);
     world.run(MS * 100);
-    world.ask(1, RetryIdentity::None, acquire("a", 0));
-    let waits = world.ask(2, RetryIdentity::None, acquire("a", TTL_MS));
+    world.submit(1, RetryIdentity::None, acquire("a", 0));
+    let waits = world.submit(2, RetryIdentity::None, acquire("a", TTL_MS));
     world.run(MS * 20);
     for _ in 0..OPEN_MAX {
         let (_, input) = world.request(RetryIdentity::None, acquire("b", 0));
         world.gathered.push_back(input);
     }
-    world.step(2, gone(waits));
-    assert_eq!(world.nodes[&2].pending.commands(), OPEN_MAX + 1);
+    world.step(2, caller_gone(waits));
+    assert_eq!(world.nodes[&2].pending.command_count(), OPEN_MAX + 1);
 }

@@ -5,7 +5,7 @@ use super::*;
 const SYNCS_MS: [u32; 3] = [50, 300, 1_050];
 
 /// Three servers of which the first leads. Then these disks become slow.
-fn slowed(slow: &[u64], sync_ms: u32) -> World {
+fn with_slow_disks(slow: &[u64], sync_ms: u32) -> World {
     let mut world = World::new(3);
     world.run(MS * 1_000);
     assert_eq!(world.leader(), 1);
@@ -20,7 +20,7 @@ fn slowed(slow: &[u64], sync_ms: u32) -> World {
 fn claim_in_pairs(world: &mut World, sync_ms: u32) {
     for pair in 0..4 {
         let tags = ["a", "b"].map(|name| {
-            let tag = world.ask(
+            let tag = world.submit(
                 2,
                 RetryIdentity::None,
                 acquire(&alloc::format!("{name}{pair}"), 0),
@@ -36,7 +36,7 @@ fn claim_in_pairs(world: &mut World, sync_ms: u32) {
 }
 
 /// The number of elections that were won, and of transfers that began.
-fn changes(world: &World) -> usize {
+fn leader_changes(world: &World) -> usize {
     let is_change = |(_, note): &&(u64, OperatorEvent)| {
         matches!(
             note,
@@ -58,13 +58,13 @@ fn a_leader_stays_if_no_faster_disk_could_replace_it() {
     // These disks write no trailing seals. A sync of a second that waits for one takes two.
     for sync_ms in SYNCS_MS.into_iter().chain([2_100]) {
         for (slow, is_third_down) in cases {
-            let mut world = slowed(slow, sync_ms);
+            let mut world = with_slow_disks(slow, sync_ms);
             if is_third_down {
                 world.nodes.remove(&3);
             }
             claim_in_pairs(&mut world, sync_ms);
             assert_eq!(
-                changes(&world),
+                leader_changes(&world),
                 0,
                 "{slow:?}, {sync_ms} ms, {is_third_down}"
             );
@@ -75,18 +75,18 @@ fn a_leader_stays_if_no_faster_disk_could_replace_it() {
 /// After one sync the mean of the others is still low.
 #[test]
 fn a_leader_stays_whose_disk_is_a_little_slower_than_other_slow_ones() {
-    let mut world = slowed(&[2, 3], 300);
+    let mut world = with_slow_disks(&[2, 3], 300);
     world.slow_disk(1, MS * 700);
     claim_in_pairs(&mut world, 700);
-    assert_eq!(changes(&world), 0);
+    assert_eq!(leader_changes(&world), 0);
 }
 
 #[test]
 fn a_leader_does_not_wait_for_its_own_disk_if_a_faster_one_could_lead() {
-    let mut world = slowed(&[1], 3_600_000);
+    let mut world = with_slow_disks(&[1], 3_600_000);
     world.nodes.remove(&3);
     world.is_lost = |_, message| matches!(message, Message::TakeOver { .. });
-    world.ask(1, RetryIdentity::None, acquire("a", 0));
+    world.submit(1, RetryIdentity::None, acquire("a", 0));
     world.run(limits::COMMIT_STALL + MS * 100);
     assert!(world.leaders().is_empty());
 }
@@ -96,20 +96,20 @@ fn a_leader_does_not_wait_for_its_own_disk_if_a_faster_one_could_lead() {
 fn an_election_waits_for_two_promises_of_a_disk() {
     for sync_ms in SYNCS_MS {
         for slow in [&[2][..], &[3], &[2, 3]] {
-            let mut world = slowed(slow, sync_ms);
+            let mut world = with_slow_disks(slow, sync_ms);
             world.nodes.remove(&1);
             world.run(MS * (8 * sync_ms + 300));
-            assert_eq!(changes(&world), 1, "{slow:?}, {sync_ms} ms");
+            assert_eq!(leader_changes(&world), 1, "{slow:?}, {sync_ms} ms");
         }
     }
 }
 
 #[test]
 fn a_leader_does_not_wait_for_ever_for_a_disk_of_its_majority() {
-    let mut world = slowed(&[2], 3_600_000);
+    let mut world = with_slow_disks(&[2], 3_600_000);
     world.nodes.remove(&3);
-    world.ask(1, RetryIdentity::None, acquire("a", 0));
-    world.run(limits::DISK_PATIENCE - MS * 100);
+    world.submit(1, RetryIdentity::None, acquire("a", 0));
+    world.run(limits::DISK_TIMEOUT - MS * 100);
     assert_eq!(world.leader(), 1);
     world.run(MS * 200);
     assert!(world.leaders().is_empty());
@@ -122,12 +122,12 @@ fn a_leader_steps_aside_if_and_only_if_its_read_of_old_entries_hangs() {
     for (hung_reads, leader) in [(None, 1), (Some(1), 2)] {
         let mut limits = NodeLimits::default();
         limits.window.slots_max = 8;
-        let mut world = World::limited(3, None, limits);
+        let mut world = World::with_limits(3, None, limits);
         world.run(MS * 1_000);
-        world.stretch(MS * 10);
+        world.set_link_latency(MS * 10);
         let load = |world: &mut World, ms: u32| {
             for _ in 0..ms / 10 {
-                world.ask(2, RetryIdentity::None, acquire("a", 0));
+                world.submit(2, RetryIdentity::None, acquire("a", 0));
                 world.run(MS * 10);
             }
         };
@@ -138,7 +138,7 @@ fn a_leader_steps_aside_if_and_only_if_its_read_of_old_entries_hangs() {
         world.cut.clear();
         world.notes.clear();
         load(&mut world, 1_800);
-        assert_eq!(changes(&world), 0, "{hung_reads:?}");
+        assert_eq!(leader_changes(&world), 0, "{hung_reads:?}");
         load(&mut world, 1_200);
         assert_eq!(world.leader(), leader);
         assert!(world.nodes[&3].view().applied > missed, "{hung_reads:?}");
@@ -148,7 +148,7 @@ fn a_leader_steps_aside_if_and_only_if_its_read_of_old_entries_hangs() {
 #[test]
 fn a_transfer_waits_for_the_promise_of_its_successor() {
     for sync_ms in [100, 300, 1_050] {
-        let mut world = slowed(&[1, 2, 3], sync_ms);
+        let mut world = with_slow_disks(&[1, 2, 3], sync_ms);
         claim_in_pairs(&mut world, sync_ms);
         world.run(MS * (2 * sync_ms));
         let to = Some(NodeId::new(3));

@@ -46,7 +46,7 @@ impl Latencies {
     }
 
     /// Whether the promise waits for a slow disk. Otherwise it is durable at once.
-    pub(super) fn promise(
+    pub(super) fn delay_promise(
         &mut self,
         node: u64,
         now: HostTime,
@@ -63,7 +63,7 @@ impl Latencies {
     }
 
     /// Whether records up to `through` wait for a slow disk. Otherwise they are durable at once.
-    pub(super) fn store(&mut self, node: u64, now: HostTime, through: RecordNo) -> bool {
+    pub(super) fn delay_records(&mut self, node: u64, now: HostTime, through: RecordNo) -> bool {
         if let Some(storing) = self.storing.get_mut(&node) {
             storing.next = Some(through);
             return true;
@@ -81,13 +81,13 @@ impl Latencies {
     }
 
     /// The process of `node` has ended, so its pending writes are lost.
-    pub(super) fn forget(&mut self, node: u64) {
+    pub(super) fn drop_pending_writes(&mut self, node: u64) {
         self.promising.remove(&node);
         self.storing.remove(&node);
     }
 
     /// When the next write or message arrives.
-    pub(super) fn wakes(&self) -> impl Iterator<Item = HostTime> {
+    pub(super) fn wake_times(&self) -> impl Iterator<Item = HostTime> {
         let promises = self.promising.values().map(|(at, ..)| *at);
         let records = self.storing.values().map(|storing| storing.done_at);
         let words = self.travelling.front().map(|(at, _)| *at);
@@ -102,12 +102,12 @@ impl World {
     }
 
     /// Makes each message take this long from one server to another.
-    pub(super) fn stretch(&mut self, one_way: Duration) {
+    pub(super) fn set_link_latency(&mut self, one_way: Duration) {
         self.slowness.one_way = one_way;
     }
 
     /// Tells servers which writes are durable by now.
-    pub(super) fn end_syncs(&mut self) {
+    pub(super) fn complete_syncs(&mut self) {
         let now = self.now;
         let promising = &mut self.slowness.promising;
         let done = promising.extract_if(.., |_, (at, ..)| *at <= now);
@@ -121,7 +121,7 @@ impl World {
         let done = storing.extract_if(.., |_, storing| storing.done_at <= now);
         for (node, PendingWrites { through, next, .. }) in done.collect::<Vec<_>>() {
             if let Some(next) = next {
-                self.slowness.store(node, now, next);
+                self.slowness.delay_records(node, now, next);
             }
             self.step(node, Input::Durable { through });
         }

@@ -11,7 +11,7 @@ use alloc::vec;
 
 impl Disk {
     /// Performs outputs about snapshots. All writes are durable at once.
-    pub(super) fn snapshot(&mut self, output: Output) -> Vec<Input> {
+    pub(super) fn handle_snapshot_output(&mut self, output: Output) -> Vec<Input> {
         match output {
             Output::SnapshotChunk {
                 slot,
@@ -25,7 +25,7 @@ impl Disk {
                     self.is_bad = false;
                 }
                 if let Some(reading) = &mut self.reading {
-                    self.is_bad |= reading.chunk(&bytes).is_err();
+                    self.is_bad |= reading.read_chunk(&bytes).is_err();
                 }
                 self.building.push(bytes);
                 vec![Input::ChunkStored { slot, index }]
@@ -81,13 +81,13 @@ impl Disk {
         config: &Config,
     ) -> Option<RestoredSnapshot> {
         let membership = self.membership.as_ref();
-        let form = StateScope::of(membership.unwrap_or(config.membership()), config.me());
+        let form = StateScope::for_node(membership.unwrap_or(config.membership()), config.me());
         let mut newest_first = self.snapshots.iter().rev();
         let (id, chunks) = newest_first.next()?;
         let older = newest_first.next();
-        let mut restore = SnapshotRestorer::new(*id, limits, Seed::new(1)).in_form(form);
+        let mut restore = SnapshotRestorer::new(*id, limits, Seed::new(1)).with_scope(form);
         for chunk in chunks {
-            restore.chunk(chunk).unwrap();
+            restore.read_chunk(chunk).unwrap();
         }
         Some(RestoredSnapshot {
             id: *id,
@@ -99,7 +99,7 @@ impl Disk {
 }
 
 /// Three servers that make a snapshot every few entries, and keep no entries in memory.
-pub(super) fn forgetful(budget: CatchUpBudget) -> World {
+pub(super) fn cluster_without_log_cache(budget: CatchUpBudget) -> World {
     let limits = NodeLimits {
         machine: machine::Limits {
             snapshot_bytes: 1000,
@@ -114,16 +114,16 @@ pub(super) fn forgetful(budget: CatchUpBudget) -> World {
         budget,
         ..NodeLimits::default()
     };
-    let mut world = World::limited(3, None, limits);
+    let mut world = World::with_limits(3, None, limits);
     world.run(MS * 500);
     world
 }
 
 /// Takes `count` locks, one entry after another.
-pub(super) fn work(world: &mut World, node: u64, from: u64, count: u64) {
+pub(super) fn acquire_locks(world: &mut World, node: u64, from: u64, count: u64) {
     for number in from..from + count {
         let path = alloc::format!("work/{number}");
-        world.ask(node, RetryIdentity::None, acquire(&path, 0));
+        world.submit(node, RetryIdentity::None, acquire(&path, 0));
         world.run(MS * 3);
     }
 }
@@ -156,7 +156,7 @@ pub(super) fn release_of(world: &World, tag: Tag) -> ClientRequest {
     })
 }
 
-fn installs(world: &World, node: u64) -> usize {
+fn install_count(world: &World, node: u64) -> usize {
     let installed = |(of, note): &&(u64, OperatorEvent)| {
         *of == node && matches!(note, OperatorEvent::Installed { .. })
     };
@@ -165,16 +165,16 @@ fn installs(world: &World, node: u64) -> usize {
 
 #[test]
 fn a_cold_follower_catches_up_while_the_load_goes_on() {
-    let mut world = forgetful(CatchUpBudget::default());
+    let mut world = cluster_without_log_cache(CatchUpBudget::default());
     let (leader, cold) = (world.leader(), follower(&world));
     world.isolate(cold);
-    work(&mut world, leader, 0, 80);
+    acquire_locks(&mut world, leader, 0, 80);
     let first = world.disks[&leader].load(Slot::new(1), Slot::new(1));
     assert!(first.is_empty(), "the leader's log begins later");
 
     world.cut.clear();
-    work(&mut world, leader, 100, 40);
-    assert_eq!(installs(&world, cold), 1);
+    acquire_locks(&mut world, leader, 100, 40);
+    assert_eq!(install_count(&world, cold), 1);
     world.run(MS * 200);
     assert_eq!(applied(&world, cold), applied(&world, leader));
     assert_eq!(world.halts, []);
@@ -188,16 +188,16 @@ fn a_learner_gets_done_though_snapshots_come_faster_than_it_fetches() {
         bytes_per_second: 40_000,
         bytes_max: 1,
     };
-    let mut world = forgetful(budget);
+    let mut world = cluster_without_log_cache(budget);
     let (leader, cold) = (world.leader(), follower(&world));
     world.isolate(cold);
-    work(&mut world, leader, 0, 80);
+    acquire_locks(&mut world, leader, 0, 80);
 
     world.cut.clear();
     let (mut asked, mut made) = (100, BTreeSet::new());
-    while installs(&world, cold) == 0 {
+    while install_count(&world, cold) == 0 {
         assert!(asked < 300, "it gets done under load");
-        work(&mut world, leader, asked, 1);
+        acquire_locks(&mut world, leader, asked, 1);
         made.extend(world.disks[&leader].snapshots.keys().copied());
         asked += 1;
     }
@@ -207,10 +207,10 @@ fn a_learner_gets_done_though_snapshots_come_faster_than_it_fetches() {
     });
     let newer = made.iter().filter(|id| Some(**id) > installed).count();
     assert!(newer > 2, "{newer} came meanwhile");
-    work(&mut world, leader, 300, 40);
+    acquire_locks(&mut world, leader, 300, 40);
     world.run(MS * 2000);
     assert_eq!(applied(&world, cold), applied(&world, leader));
-    assert_eq!(installs(&world, cold), 1, "the rest is in the log");
+    assert_eq!(install_count(&world, cold), 1, "the rest is in the log");
     assert_eq!(world.halts, []);
 }
 
@@ -220,17 +220,17 @@ fn what_laggards_get_is_bounded_by_time() {
         bytes_per_second: 50_000,
         bytes_max: 1,
     };
-    let mut world = forgetful(budget);
+    let mut world = cluster_without_log_cache(budget);
     let (leader, cold) = (world.leader(), follower(&world));
     world.isolate(cold);
-    work(&mut world, leader, 0, 80);
+    acquire_locks(&mut world, leader, 0, 80);
     let (_, chunks) = world.disks[&leader].snapshots.last_key_value().unwrap();
     let bytes: usize = chunks.iter().map(Bytes::len).sum();
     let least = Duration::from_secs_f64(bytes as f64 / 50_000.0);
 
     world.cut.clear();
     let begun = world.now;
-    while installs(&world, cold) == 0 {
+    while install_count(&world, cold) == 0 {
         assert!(
             world.now.since(begun) < least * 4 + MS * 500,
             "it comes at all"
@@ -243,10 +243,10 @@ fn what_laggards_get_is_bounded_by_time() {
 
 #[test]
 fn a_source_of_a_snapshot_keeps_to_its_budget_beside_live_requests() {
-    let mut world = forgetful(TIGHT);
+    let mut world = cluster_without_log_cache(TIGHT);
     let cold = catch_up_under_load(&mut world);
-    assert_eq!(installs(&world, cold), 1);
-    is_within(&world, cold, TIGHT);
+    assert_eq!(install_count(&world, cold), 1);
+    assert_within_budget(&world, cold, TIGHT);
 }
 
 #[test]
@@ -261,11 +261,11 @@ fn a_source_of_entries_keeps_to_its_budget_beside_live_requests() {
         budget: TIGHT,
         ..NodeLimits::default()
     };
-    let mut world = World::limited(3, None, limits);
+    let mut world = World::with_limits(3, None, limits);
     world.run(MS * 500);
     let cold = catch_up_under_load(&mut world);
-    assert_eq!(installs(&world, cold), 0);
-    is_within(&world, cold, TIGHT);
+    assert_eq!(install_count(&world, cold), 0);
+    assert_within_budget(&world, cold, TIGHT);
 }
 
 const TIGHT: CatchUpBudget = CatchUpBudget {
@@ -277,13 +277,13 @@ const TIGHT: CatchUpBudget = CatchUpBudget {
 fn catch_up_under_load(world: &mut World) -> u64 {
     let (leader, cold) = (world.leader(), follower(world));
     world.isolate(cold);
-    work(world, leader, 0, 120);
+    acquire_locks(world, leader, 0, 120);
     world.cut.clear();
     world.given.clear();
     for number in 1_000.. {
         assert!(number < 1_400, "it gets done under load");
         let path = alloc::format!("live/{number}");
-        let tag = world.ask(leader, RetryIdentity::None, acquire(&path, 0));
+        let tag = world.submit(leader, RetryIdentity::None, acquire(&path, 0));
         assert!(matches!(world.answer(tag), Answer::Granted(_)), "at once");
         world.run(MS * 5);
         if applied(world, cold) == applied(world, leader) {
@@ -295,7 +295,7 @@ fn catch_up_under_load(world: &mut World) -> u64 {
 
 /// Asserts that no source sent more in any interval than its bucket held and regained, plus one
 /// part, which may exceed the budget.
-fn is_within(world: &World, cold: u64, budget: CatchUpBudget) {
+fn assert_within_budget(world: &World, cold: u64, budget: CatchUpBudget) {
     let rate = budget.bytes_per_second as f64;
     for source in 1..=3 {
         let by_it = |given: &&(u64, u64, HostTime, usize)| given.0 == source && given.1 == cold;
@@ -315,9 +315,9 @@ fn is_within(world: &World, cold: u64, budget: CatchUpBudget) {
 
 #[test]
 fn a_restart_goes_on_from_the_newest_snapshot() {
-    let mut world = forgetful(CatchUpBudget::default());
+    let mut world = cluster_without_log_cache(CatchUpBudget::default());
     let leader = world.leader();
-    work(&mut world, leader, 0, 60);
+    acquire_locks(&mut world, leader, 0, 60);
     let before = applied(&world, leader);
     world.start(leader);
     assert!(
@@ -334,13 +334,13 @@ fn a_restart_goes_on_from_the_newest_snapshot() {
 /// The log below the snapshot is gone.
 #[test]
 fn a_snapshot_remembers_the_latest_leader_start() {
-    let mut world = forgetful(CatchUpBudget::default());
+    let mut world = cluster_without_log_cache(CatchUpBudget::default());
     let leader = world.leader();
-    work(&mut world, leader, 0, 60);
+    acquire_locks(&mut world, leader, 0, 60);
     for node in 1..=3 {
         let disk = &world.disks[&node];
         let kept = disk.records.iter().filter_map(|record| match record {
-            Record::Accepted { slot, entry, .. } => entry.start_at(*slot),
+            Record::Accepted { slot, entry, .. } => entry.leader_start_at(*slot),
             Record::Decided { .. } | Record::DecidedHint { .. } => None,
         });
         assert_eq!(kept.max(), None, "no start is left in a log");
@@ -356,28 +356,28 @@ fn a_snapshot_remembers_the_latest_leader_start() {
 
 #[test]
 fn callers_whose_answers_were_skipped_hear_that_it_is_unknown() {
-    let mut world = forgetful(CatchUpBudget::default());
+    let mut world = cluster_without_log_cache(CatchUpBudget::default());
     let (leader, cold) = (world.leader(), follower(&world));
-    let held = world.ask(leader, RetryIdentity::None, acquire("held", 0));
+    let held = world.submit(leader, RetryIdentity::None, acquire("held", 0));
     world.run(MS * 20);
     let named = RetryIdentity::Key(RequestId::new(7));
-    let waits = world.ask(cold, named, acquire("held", 60_000));
+    let waits = world.submit(cold, named, acquire("held", 60_000));
     world.run(MS * 50);
     assert!(matches!(world.answer(waits), Answer::Queued { .. }));
 
     // The request is still sent, but the answer does not arrive.
     let others = (1..=3).filter(|node| *node != cold);
     world.cut = others.map(|node| (node, cold)).collect();
-    let asked = world.ask(cold, RetryIdentity::None, acquire("asked", 0));
+    let asked = world.submit(cold, RetryIdentity::None, acquire("asked", 0));
     world.run(MS * 20);
     assert_eq!(world.reply(asked), None);
     let release = release_of(&world, held);
-    world.ask(leader, RetryIdentity::None, release);
-    work(&mut world, leader, 0, 80);
+    world.submit(leader, RetryIdentity::None, release);
+    acquire_locks(&mut world, leader, 0, 80);
 
     world.cut.clear();
-    work(&mut world, leader, 100, 40);
-    assert_eq!(installs(&world, cold), 1);
+    acquire_locks(&mut world, leader, 100, 40);
+    assert_eq!(install_count(&world, cold), 1);
     let unknown = Reply::Failed(Failure::Unknown);
     assert_eq!(world.reply(asked), Some(&unknown));
     // The skipped entries contained an offer of the lock, and the server accepts it in time.
@@ -387,23 +387,23 @@ fn callers_whose_answers_were_skipped_hear_that_it_is_unknown() {
 
 #[test]
 fn entries_that_an_install_skipped_are_sent_to_no_peer() {
-    let mut world = forgetful(CatchUpBudget::default());
+    let mut world = cluster_without_log_cache(CatchUpBudget::default());
     let (leader, cold) = (world.leader(), follower(&world));
     world.isolate(cold);
-    work(&mut world, leader, 0, 80);
+    acquire_locks(&mut world, leader, 0, 80);
     // The entry that the server accepted last was never chosen, and stays in its log.
     let next = world.nodes[&cold].view().decided.next();
     let disk = world.disks.get_mut(&cold).unwrap();
     disk.keeps_log = true;
     disk.records.push(Record::Accepted {
-        ballot: Ballot::ZERO.above(NodeId::new(cold)),
+        ballot: Ballot::ZERO.next_for(NodeId::new(cold)),
         base: Slot::new(0),
         slot: next,
         entry: Entry::new(crate::entry::EntryKind::Noop, ClusterTime::ZERO, &[]),
     });
     world.cut.clear();
-    work(&mut world, leader, 100, 10);
-    assert_eq!(installs(&world, cold), 1);
+    acquire_locks(&mut world, leader, 100, 10);
+    assert_eq!(install_count(&world, cold), 1);
 
     world.net.clear();
     let message = Message::CatchUp { from: next };
@@ -432,10 +432,10 @@ fn entries_that_an_install_skipped_are_sent_to_no_peer() {
 
 #[test]
 fn a_snapshot_that_is_not_its_name_is_refused() {
-    let mut world = forgetful(CatchUpBudget::default());
+    let mut world = cluster_without_log_cache(CatchUpBudget::default());
     let (leader, cold) = (world.leader(), follower(&world));
     world.isolate(cold);
-    work(&mut world, leader, 0, 80);
+    acquire_locks(&mut world, leader, 0, 80);
     world.run(MS * 100); // the last one may still be written
     for disk in world.disks.values_mut() {
         for chunks in disk.snapshots.values_mut() {
@@ -451,7 +451,7 @@ fn a_snapshot_that_is_not_its_name_is_refused() {
         *node == cold && matches!(note, OperatorEvent::BadSnapshot { .. })
     };
     assert!(world.notes.iter().any(refused));
-    assert_eq!(installs(&world, cold), 0);
+    assert_eq!(install_count(&world, cold), 0);
     assert!(
         applied(&world, cold).0 < Slot::new(30),
         "nothing was believed"
@@ -462,10 +462,10 @@ fn a_snapshot_that_is_not_its_name_is_refused() {
 /// the newest must be complete.
 #[test]
 fn a_snapshot_that_is_lost_is_not_offered_again_and_another_one_is_made() {
-    let mut world = forgetful(CatchUpBudget::default());
+    let mut world = cluster_without_log_cache(CatchUpBudget::default());
     let (leader, cold) = (world.leader(), follower(&world));
     world.isolate(cold);
-    work(&mut world, leader, 0, 80);
+    acquire_locks(&mut world, leader, 0, 80);
     let mut lost = Vec::new();
     for (node, disk) in &mut world.disks {
         if *node != cold {
@@ -475,7 +475,7 @@ fn a_snapshot_that_is_lost_is_not_offered_again_and_another_one_is_made() {
     }
     world.cut.clear();
     world.run(MS * 800);
-    assert_eq!(installs(&world, cold), 1, "{:?}", world.notes);
+    assert_eq!(install_count(&world, cold), 1, "{:?}", world.notes);
     assert_eq!(applied(&world, cold), applied(&world, leader));
     // Servers that were asked for a chunk found the damage.
     let is_made = |(node, id): &&(u64, SnapshotId)| {
@@ -486,9 +486,9 @@ fn a_snapshot_that_is_lost_is_not_offered_again_and_another_one_is_made() {
 
 #[test]
 fn after_a_restart_the_older_snapshot_is_given_too() {
-    let mut world = forgetful(CatchUpBudget::default());
+    let mut world = cluster_without_log_cache(CatchUpBudget::default());
     let (leader, peer) = (world.leader(), follower(&world));
-    work(&mut world, leader, 0, 60);
+    acquire_locks(&mut world, leader, 0, 60);
     let disk = &world.disks[&leader];
     let mut ids = disk.snapshots.keys().rev().copied();
     let (newest, older) = (ids.next().unwrap(), ids.next().unwrap());

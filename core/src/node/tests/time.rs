@@ -24,7 +24,7 @@ fn run_until(world: &mut World, is_so: impl Fn(&mut World) -> bool) {
 }
 
 /// Transfers the lead to server 1.
-fn leads_again(world: &mut World) {
+fn transfer_lead_back(world: &mut World) {
     world.cut.clear();
     run_until(world, |world| {
         let to = Some(NodeId::new(1));
@@ -35,22 +35,22 @@ fn leads_again(world: &mut World) {
 
 /// Server 2 grants a lease, and server 1 leads again. Asserts that the lease does not end before
 /// its holder must stop.
-fn lease_outlives(world: &mut World, returns: impl Fn(&mut World)) {
-    let granted = world.ask(2, RetryIdentity::None, leased("a"));
+fn assert_lease_outlives_holder(world: &mut World, returns: impl Fn(&mut World)) {
+    let granted = world.submit(2, RetryIdentity::None, leased("a"));
     let asked_at = world.now;
     world.run(MS);
     assert!(matches!(world.answer(granted), Answer::Granted(_)));
 
     returns(world);
     world.run(MS * (TTL as u32 - 5) - world.now.since(asked_at));
-    let other = world.ask(1, RetryIdentity::None, leased("a"));
+    let other = world.submit(1, RetryIdentity::None, leased("a"));
     world.run(MS);
     assert!(
         matches!(world.answer(other), Answer::Refused(_)),
         "its holder still believes"
     );
     world.run(MS * 400);
-    let other = world.ask(1, RetryIdentity::None, leased("a"));
+    let other = world.submit(1, RetryIdentity::None, leased("a"));
     world.run(MS);
     assert!(matches!(world.answer(other), Answer::Granted(_)));
 }
@@ -64,18 +64,18 @@ fn a_leader_that_was_deposed_brings_no_time_back() {
     world.run(MS * 2000);
     world.isolate(1);
     run_until(&mut world, |world| world.leaders().contains(&2));
-    lease_outlives(&mut world, leads_again);
+    assert_lease_outlives_holder(&mut world, transfer_lead_back);
 }
 
 /// The first leader is cut off and writes entries alone, with times two seconds ahead of what the
 /// others remember after their restart. Some of the entries are at slots that the next leader has
 /// not reached.
-fn two_seconds_ahead_alone() -> World {
+fn with_isolated_leader_ahead() -> World {
     let mut world = World::new(3);
     world.run(MS * 2000);
     world.isolate(1);
     for path in ["p", "q", "r", "s", "t", "u", "v", "w"] {
-        world.ask(1, RetryIdentity::None, leased(path));
+        world.submit(1, RetryIdentity::None, leased(path));
         world.run(MS * 5);
     }
     for node in [2, 3] {
@@ -89,15 +89,15 @@ fn two_seconds_ahead_alone() -> World {
 
 #[test]
 fn what_a_deposed_leader_wrote_alone_brings_no_time_back() {
-    let mut world = two_seconds_ahead_alone();
-    lease_outlives(&mut world, leads_again);
+    let mut world = with_isolated_leader_ahead();
+    assert_lease_outlives_holder(&mut world, transfer_lead_back);
 }
 
 /// No server remembers the time that it heard. The log must show where the second leader began.
 #[test]
 fn what_a_deposed_leader_wrote_alone_brings_no_time_back_after_a_power_cut() {
-    let mut world = two_seconds_ahead_alone();
-    lease_outlives(&mut world, |world| {
+    let mut world = with_isolated_leader_ahead();
+    assert_lease_outlives_holder(&mut world, |world| {
         world.cut.clear();
         for node in [1, 2, 3] {
             world.start(node);

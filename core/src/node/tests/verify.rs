@@ -29,8 +29,8 @@ fn granted(world: &World, tag: Tag) -> (Grant, Token) {
 }
 
 /// The answer of the second server.
-fn ask(world: &mut World, verify: Verify) -> Reply {
-    let tag = world.ask(
+fn request_verify(world: &mut World, verify: Verify) -> Reply {
+    let tag = world.submit(
         2,
         RetryIdentity::None,
         ClientRequest::Read(Query::Verify(verify)),
@@ -40,7 +40,7 @@ fn ask(world: &mut World, verify: Verify) -> Reply {
 }
 
 fn verdict(world: &mut World, verify: Verify) -> Verdict {
-    match ask(world, verify) {
+    match request_verify(world, verify) {
         Reply::Verdict { verdict, .. } => verdict,
         other => panic!("no verdict: {other:?}"),
     }
@@ -59,7 +59,7 @@ fn claim(world: &mut World, client: RetryIdentity, life: Lifetime) -> (Grant, To
             life,
         )
     };
-    let tag = world.ask(1, client, ClientRequest::Acquire(acquire));
+    let tag = world.submit(1, client, ClientRequest::Acquire(acquire));
     world.run(MS * 10);
     granted(world, tag)
 }
@@ -111,7 +111,7 @@ fn a_wrong_token_is_refused() {
         ..Verify::fence(path(key), fence)
     };
     for key in ["a", "b"] {
-        let refused = ask(&mut world, by_token(key, fence, wrong));
+        let refused = request_verify(&mut world, by_token(key, fence, wrong));
         assert_eq!(refused, Reply::Failed(Failure::BadProof), "{key}");
     }
     // For a grant that does not hold, no token is checked.
@@ -131,7 +131,7 @@ fn a_sessions_token_is_right_without_its_session() {
         threads: false,
         grace_ms: None,
     };
-    let tag = world.ask(1, RetryIdentity::None, open);
+    let tag = world.submit(1, RetryIdentity::None, open);
     world.run(MS * 10);
     let Answer::SessionOpened { session, .. } = world.answer(tag).clone() else {
         panic!("no session");
@@ -159,7 +159,7 @@ fn the_token_of_an_ended_grant_verifies_as_not_held() {
     let mut world = cluster();
     let (grant, token) = claim(&mut world, RetryIdentity::None, Lifetime::Static);
     let proof = Proof::of(&grant, token);
-    let tag = world.ask(
+    let tag = world.submit(
         3,
         RetryIdentity::None,
         ClientRequest::release(proof.clone()),

@@ -35,7 +35,7 @@ fn page(world: &World, tag: Tag) -> &EventPage {
     }
 }
 
-fn heard(world: &World, tag: Tag) -> Vec<(String, LockEventKind)> {
+fn received_events(world: &World, tag: Tag) -> Vec<(String, LockEventKind)> {
     let transitions = page(world, tag).transitions.iter();
     let heard = transitions.map(|one| (one.key.path().unwrap(), one.what));
     heard.collect()
@@ -57,23 +57,23 @@ fn world() -> (World, u64, u64) {
 #[test]
 fn a_watcher_of_a_lock_gets_its_events_at_once_and_no_others() {
     let (mut world, leader, other) = world();
-    let tag = world.ask(other, RetryIdentity::None, watch(lock("a"), None));
-    world.ask(leader, RetryIdentity::None, acquire("b", 0));
+    let tag = world.submit(other, RetryIdentity::None, watch(lock("a"), None));
+    world.submit(leader, RetryIdentity::None, acquire("b", 0));
     world.run(MS);
     assert_eq!(world.reply(tag), None);
-    world.ask(leader, RetryIdentity::None, acquire("a", 0));
+    world.submit(leader, RetryIdentity::None, acquire("a", 0));
     world.run(MS);
-    assert_eq!(heard(&world, tag), [granted("a")]);
+    assert_eq!(received_events(&world, tag), [granted("a")]);
 }
 
 /// Waits until a claim leaves `position`.
-fn place(ticket: TicketId, position: u64) -> ClientRequest {
+fn watch_position(ticket: TicketId, position: u64) -> ClientRequest {
     let what = Watched::Position { ticket, position };
     let wait_ms = 5_000;
     ClientRequest::Watch(Watch { what, wait_ms })
 }
 
-fn stands(world: &World, tag: Tag) -> Option<u64> {
+fn position_of(world: &World, tag: Tag) -> Option<u64> {
     match world.reply(tag) {
         Some(Reply::Position { place, .. }) => place.as_ref().map(|place| place.position),
         other => panic!("no place: {other:?}"),
@@ -83,9 +83,9 @@ fn stands(world: &World, tag: Tag) -> Option<u64> {
 #[test]
 fn a_waiter_is_notified_when_the_queue_moves() {
     let (mut world, leader, other) = world();
-    world.ask(leader, RetryIdentity::None, acquire("a", 0));
+    world.submit(leader, RetryIdentity::None, acquire("a", 0));
     let waits: Vec<_> = (0..3)
-        .map(|_| world.ask(leader, RetryIdentity::None, acquire("a", 60_000)))
+        .map(|_| world.submit(leader, RetryIdentity::None, acquire("a", 60_000)))
         .collect();
     // The other server does not know the ticket yet, and must not report that the claim has ended.
     world.run(MS);
@@ -101,27 +101,31 @@ fn a_waiter_is_notified_when_the_queue_moves() {
     };
     let (second, last) = (ticket(&world, second), ticket(&world, last));
     let later = TicketId::new(last.get() + (1 << 20));
-    let to_come = world.ask(other, RetryIdentity::None, place(later, 1));
-    let moves = world.ask(other, RetryIdentity::None, place(last, 3));
-    let known = world.ask(other, RetryIdentity::None, place(last, 7));
+    let to_come = world.submit(other, RetryIdentity::None, watch_position(later, 1));
+    let moves = world.submit(other, RetryIdentity::None, watch_position(last, 3));
+    let known = world.submit(other, RetryIdentity::None, watch_position(last, 7));
     world.run(WATCH_PAUSE * 3);
-    assert_eq!(stands(&world, known), Some(3), "it stood elsewhere before");
+    assert_eq!(
+        position_of(&world, known),
+        Some(3),
+        "it stood elsewhere before"
+    );
     assert_eq!(world.reply(moves), None);
-    world.ask(
+    world.submit(
         leader,
         RetryIdentity::None,
         ClientRequest::Cancel { ticket: second },
     );
     world.run(WATCH_PAUSE * 3);
-    assert_eq!(stands(&world, moves), Some(2));
-    let left = world.ask(other, RetryIdentity::None, place(last, 2));
-    world.ask(
+    assert_eq!(position_of(&world, moves), Some(2));
+    let left = world.submit(other, RetryIdentity::None, watch_position(last, 2));
+    world.submit(
         leader,
         RetryIdentity::None,
         ClientRequest::Cancel { ticket: last },
     );
     world.run(WATCH_PAUSE * 3);
-    assert_eq!(stands(&world, left), None);
+    assert_eq!(position_of(&world, left), None);
     assert_eq!(world.reply(to_come), None);
     world.run(WAIT);
     let unknown = Reply::Failed(Failure::NoQuorum);
@@ -131,16 +135,20 @@ fn a_waiter_is_notified_when_the_queue_moves() {
 #[test]
 fn a_watcher_of_all_locks_gets_events_soon_and_resumes_at_another_server() {
     let (mut world, leader, other) = world();
-    let tag = world.ask(other, RetryIdentity::None, watch(all(), None));
+    let tag = world.submit(other, RetryIdentity::None, watch(all(), None));
     for path in ["a", "b"] {
-        world.ask(leader, RetryIdentity::None, acquire(path, 0));
+        world.submit(leader, RetryIdentity::None, acquire(path, 0));
     }
     world.run(WATCH_PAUSE * 3);
     let first = page(&world, tag).upto;
-    assert_eq!(heard(&world, tag), [granted("a"), granted("b")]);
-    world.ask(leader, RetryIdentity::None, acquire("c", 0));
-    let tag = world.ask(leader, RetryIdentity::None, watch(all(), Some(first)));
-    assert_eq!(heard(&world, tag), [granted("c")], "without any wait");
+    assert_eq!(received_events(&world, tag), [granted("a"), granted("b")]);
+    world.submit(leader, RetryIdentity::None, acquire("c", 0));
+    let tag = world.submit(leader, RetryIdentity::None, watch(all(), Some(first)));
+    assert_eq!(
+        received_events(&world, tag),
+        [granted("c")],
+        "without any wait"
+    );
 }
 
 #[test]
@@ -150,13 +158,13 @@ fn a_watch_of_a_prefix_waits_until_one_of_its_locks_has_an_event() {
         prefix: key::path_prefix("b"),
         selector: None,
     };
-    let tag = world.ask(other, RetryIdentity::None, watch(some, None));
+    let tag = world.submit(other, RetryIdentity::None, watch(some, None));
     for path in ["a", "b/1"] {
         assert_eq!(world.reply(tag), None);
-        world.ask(leader, RetryIdentity::None, acquire(path, 0));
+        world.submit(leader, RetryIdentity::None, acquire(path, 0));
         world.run(WATCH_PAUSE * 3);
     }
-    assert_eq!(heard(&world, tag), [granted("b/1")]);
+    assert_eq!(received_events(&world, tag), [granted("b/1")]);
 }
 
 #[test]
@@ -164,14 +172,14 @@ fn a_wait_in_which_nothing_happens_ends_and_the_next_begins_there() {
     let (mut world, leader, _) = world();
     for of in [lock("a"), all()] {
         let began = world.now;
-        let tag = world.ask(leader, RetryIdentity::None, watch(of.clone(), None));
+        let tag = world.submit(leader, RetryIdentity::None, watch(of.clone(), None));
         world.run(WAIT - MS);
         assert_eq!(world.reply(tag), None, "{:?}", world.now.since(began));
         world.run(MS);
-        assert_eq!(heard(&world, tag), []);
+        assert_eq!(received_events(&world, tag), []);
         let after = page(&world, tag).upto;
-        world.ask(leader, RetryIdentity::None, acquire("a", 0));
-        let tag = world.ask(leader, RetryIdentity::None, watch(of, Some(after)));
+        world.submit(leader, RetryIdentity::None, acquire("a", 0));
+        let tag = world.submit(leader, RetryIdentity::None, watch(of, Some(after)));
         let what = page(&world, tag).transitions[0].what;
         assert_eq!(what, LockEventKind::Granted);
         world.run(Duration::from_secs(11)); // until it expired
@@ -182,13 +190,13 @@ fn a_wait_in_which_nothing_happens_ends_and_the_next_begins_there() {
 #[test]
 fn a_server_without_a_leader_sends_watchers_to_other_servers() {
     let (mut world, leader, other) = world();
-    let tag = world.ask(other, RetryIdentity::None, watch(all(), None));
+    let tag = world.submit(other, RetryIdentity::None, watch(all(), None));
     world.isolate(other);
-    world.ask(leader, RetryIdentity::None, acquire("a", 0));
+    world.submit(leader, RetryIdentity::None, acquire("a", 0));
     world.run(WAIT);
     let no = Some(&Reply::Failed(Failure::NoQuorum));
     assert_eq!(world.reply(tag), no);
-    let tag = world.ask(other, RetryIdentity::None, watch(lock("a"), None));
+    let tag = world.submit(other, RetryIdentity::None, watch(lock("a"), None));
     assert_eq!(world.reply(tag), no);
 }
 
@@ -196,20 +204,20 @@ fn a_server_without_a_leader_sends_watchers_to_other_servers() {
 fn a_watcher_that_hangs_up_leaves_nothing_behind_and_one_too_many_is_refused() {
     let mut limits = NodeLimits::default();
     limits.queues.watches = 2;
-    let mut world = World::limited(3, None, limits);
+    let mut world = World::with_limits(3, None, limits);
     world.run(Duration::from_secs(2));
     let leader = world.leader();
-    let one = world.ask(leader, RetryIdentity::None, watch(lock("a"), None));
-    let many = world.ask(leader, RetryIdentity::None, watch(all(), None));
-    let busy = world.ask(leader, RetryIdentity::None, watch(all(), None));
+    let one = world.submit(leader, RetryIdentity::None, watch(lock("a"), None));
+    let many = world.submit(leader, RetryIdentity::None, watch(all(), None));
+    let busy = world.submit(leader, RetryIdentity::None, watch(all(), None));
     assert_eq!(world.reply(busy), Some(&Reply::Failed(Failure::Busy)));
     for tag in [one, many] {
-        world.step(leader, gone(tag));
+        world.step(leader, caller_gone(tag));
     }
-    let next = world.ask(leader, RetryIdentity::None, watch(lock("a"), None));
-    world.ask(leader, RetryIdentity::None, acquire("a", 0));
+    let next = world.submit(leader, RetryIdentity::None, watch(lock("a"), None));
+    world.submit(leader, RetryIdentity::None, acquire("a", 0));
     world.run(WAIT * 2);
-    assert_eq!(heard(&world, next), [granted("a")]);
+    assert_eq!(received_events(&world, next), [granted("a")]);
     assert_eq!((world.reply(one), world.reply(many)), (None, None));
 }
 
@@ -218,12 +226,12 @@ fn a_watcher_that_hangs_up_leaves_nothing_behind_and_one_too_many_is_refused() {
 fn a_watcher_of_one_lock_is_told_that_it_may_have_missed_events() {
     let mut limits = NodeLimits::default();
     limits.machine.history = 1;
-    let mut world = World::limited(3, None, limits);
+    let mut world = World::with_limits(3, None, limits);
     world.run(Duration::from_secs(2));
     let leader = world.leader();
-    let tag = world.ask(leader, RetryIdentity::None, watch(lock("a"), None));
-    world.ask(leader, RetryIdentity::None, acquire("b", 0));
-    world.ask(leader, RetryIdentity::None, acquire("b", 0));
+    let tag = world.submit(leader, RetryIdentity::None, watch(lock("a"), None));
+    world.submit(leader, RetryIdentity::None, acquire("b", 0));
+    world.submit(leader, RetryIdentity::None, acquire("b", 0));
     world.run(MS);
     assert_eq!(world.reply(tag), None, "each was looked at in time");
     // `a` and `c` are in one entry, and the server remembers only the last event.
@@ -235,14 +243,14 @@ fn a_watcher_of_one_lock_is_told_that_it_may_have_missed_events() {
         panic!("it acquires");
     };
     let parts = LockSet::new(parts.to_vec()).unwrap();
-    world.ask(
+    world.submit(
         leader,
         RetryIdentity::None,
         ClientRequest::Acquire(Acquire { parts, ..claim }),
     );
     world.run(MS);
     assert!(page(&world, tag).is_cut);
-    assert_eq!(heard(&world, tag), []);
+    assert_eq!(received_events(&world, tag), []);
 }
 
 #[test]
@@ -255,7 +263,7 @@ fn a_server_that_does_not_know_what_was_before_says_so() {
     world.run(Duration::from_secs(2));
     for path in ["a", "b", "c"] {
         let node = world.leader();
-        world.ask(node, RetryIdentity::None, acquire(path, 0));
+        world.submit(node, RetryIdentity::None, acquire(path, 0));
     }
     world.run(MS * 50);
     let ask = ClientRequest::Stale(Query::Events(EventQuery {
@@ -263,7 +271,7 @@ fn a_server_that_does_not_know_what_was_before_says_so() {
         after: Some(EventId::default()),
         limit: 10,
     }));
-    let tag = world.ask(leader, RetryIdentity::None, ask);
+    let tag = world.submit(leader, RetryIdentity::None, ask);
     assert!(page(&world, tag).is_cut);
-    assert_eq!(heard(&world, tag), [granted("b"), granted("c")]);
+    assert_eq!(received_events(&world, tag), [granted("b"), granted("c")]);
 }

@@ -1,50 +1,50 @@
 //! A quorum-only server keeps the log and a snapshot for others, but no locks.
 
-use super::members::{A_WHILE, hold, is_held, make};
-use super::snapshots::{applied, follower, forgetful, work};
+use super::members::{A_WHILE, apply_change, assert_held, hold};
+use super::snapshots::{acquire_locks, applied, cluster_without_log_cache, follower};
 use super::*;
 use crate::config::Role;
 use crate::node::output::NotReady;
 
 /// Gives `node` another role, and waits until it has taken effect.
-fn role(world: &mut World, node: u64, role: Role) {
+fn set_role(world: &mut World, node: u64, role: Role) {
     let leader = world.leader();
     let node = NodeId::new(node);
-    make(world, leader, Change::Role { node, role });
+    apply_change(world, leader, Change::Role { node, role });
     world.run(A_WHILE);
 }
 
 /// Three servers that keep no entries in memory. One of them does not lead, and only votes.
-fn arbited() -> (World, u64) {
-    let mut world = forgetful(CatchUpBudget::default());
+fn cluster_with_witness() -> (World, u64) {
+    let mut world = cluster_without_log_cache(CatchUpBudget::default());
     let arbiter = follower(&world);
-    role(&mut world, arbiter, Role::QuorumOnly);
-    assert_eq!(world.nodes[&arbiter].machine.form(), StateScope::Witness);
+    set_role(&mut world, arbiter, Role::QuorumOnly);
+    assert_eq!(world.nodes[&arbiter].machine.scope(), StateScope::Witness);
     (world, arbiter)
 }
 
 /// Its clients do not wait any more, and may ask another server.
 #[test]
 fn clients_that_wait_at_a_server_that_becomes_one_are_not_cancelled() {
-    let mut world = forgetful(CatchUpBudget::default());
+    let mut world = cluster_without_log_cache(CatchUpBudget::default());
     let (leader, arbiter) = (world.leader(), follower(&world));
     hold(&mut world, leader, "a");
-    let waits = world.ask(arbiter, RetryIdentity::None, acquire("a", 600_000));
+    let waits = world.submit(arbiter, RetryIdentity::None, acquire("a", 600_000));
     world.run(MS * 50);
-    role(&mut world, arbiter, Role::QuorumOnly);
+    set_role(&mut world, arbiter, Role::QuorumOnly);
     let unknown = Reply::Failed(Failure::Unknown);
     assert_eq!(world.reply(waits), Some(&unknown));
 }
 
-fn newest(world: &World, node: u64) -> SnapshotId {
+fn newest_snapshot(world: &World, node: u64) -> SnapshotId {
     *world.disks[&node].snapshots.last_key_value().unwrap().0
 }
 
 #[test]
 fn it_has_no_locks_and_refuses_clients_but_not_operators() {
-    let (mut world, arbiter) = arbited();
+    let (mut world, arbiter) = cluster_with_witness();
     let leader = world.leader();
-    work(&mut world, leader, 0, 20);
+    acquire_locks(&mut world, leader, 0, 20);
     world.run(MS * 100);
     let machine = &world.nodes[&arbiter].machine;
     assert_eq!(machine.applied(), world.nodes[&leader].machine.applied());
@@ -59,10 +59,10 @@ fn it_has_no_locks_and_refuses_clients_but_not_operators() {
             key: Key::from_path("a").unwrap(),
         }),
     ] {
-        let tag = world.ask(arbiter, RetryIdentity::None, ask);
+        let tag = world.submit(arbiter, RetryIdentity::None, ask);
         assert_eq!(world.reply(tag), Some(&refused));
     }
-    let tag = world.ask(
+    let tag = world.submit(
         arbiter,
         RetryIdentity::None,
         ClientRequest::Read(Query::Config),
@@ -73,22 +73,26 @@ fn it_has_no_locks_and_refuses_clients_but_not_operators() {
         members_min: 1,
         ..Policy::default()
     });
-    make(&mut world, arbiter, policy);
+    apply_change(&mut world, arbiter, policy);
 }
 
 #[test]
 fn it_keeps_a_peers_snapshot_and_lets_its_log_go() {
-    let (mut world, arbiter) = arbited();
+    let (mut world, arbiter) = cluster_with_witness();
     let leader = world.leader();
-    work(&mut world, leader, 0, 100);
+    acquire_locks(&mut world, leader, 0, 100);
     world.run(Duration::from_secs(3));
-    let kept = newest(&world, arbiter);
-    assert_eq!(kept, newest(&world, leader), "the same, byte by byte");
+    let kept = newest_snapshot(&world, arbiter);
+    assert_eq!(
+        kept,
+        newest_snapshot(&world, leader),
+        "the same, byte by byte"
+    );
     assert_eq!(
         world.disks[&arbiter].snapshots[&kept],
         world.disks[&leader].snapshots[&kept]
     );
-    work(&mut world, leader, 100, 100);
+    acquire_locks(&mut world, leader, 100, 100);
     world.run(Duration::from_secs(3));
     let first = world.disks[&arbiter].load(Slot::new(1), Slot::new(1));
     assert!(first.is_empty(), "its log begins later");
@@ -103,14 +107,14 @@ fn it_keeps_a_peers_snapshot_and_lets_its_log_go() {
 /// Schedule F6: the leader's disk fails, and the remaining servers must have the earlier entries.
 #[test]
 fn a_server_that_was_away_gets_the_entries_that_only_the_witness_has() {
-    let (mut world, arbiter) = arbited();
+    let (mut world, arbiter) = cluster_with_witness();
     let leader = world.leader();
     let away = 6 - leader - arbiter;
     world.isolate(away);
-    work(&mut world, leader, 0, 100);
+    acquire_locks(&mut world, leader, 0, 100);
     world.run(Duration::from_secs(3));
     hold(&mut world, leader, "a");
-    work(&mut world, leader, 100, 100);
+    acquire_locks(&mut world, leader, 100, 100);
     world.run(Duration::from_secs(3));
     let first = world.disks[&arbiter].load(Slot::new(1), Slot::new(1));
     assert!(first.is_empty(), "the log alone would not do");
@@ -118,19 +122,19 @@ fn a_server_that_was_away_gets_the_entries_that_only_the_witness_has() {
     world.cut.clear();
     world.run(Duration::from_secs(3));
     assert_eq!(world.leader(), away);
-    is_held(&mut world, away, "a");
+    assert_held(&mut world, away, "a");
 }
 
 #[test]
 fn the_log_of_a_witness_stays_while_no_server_has_a_snapshot() {
-    let (mut world, arbiter) = arbited();
+    let (mut world, arbiter) = cluster_with_witness();
     let leader = world.leader();
-    work(&mut world, leader, 0, 60);
+    acquire_locks(&mut world, leader, 0, 60);
     for node in (1..=3).filter(|node| *node != arbiter) {
         world.disks.get_mut(&node).unwrap().has_no_room = true;
     }
-    let before = newest(&world, leader).slot.next();
-    work(&mut world, leader, 60, 100);
+    let before = newest_snapshot(&world, leader).slot.next();
+    acquire_locks(&mut world, leader, 60, 100);
     world.run(Duration::from_secs(3));
     let kept = world.disks[&arbiter].load(before, before);
     assert!(!kept.is_empty(), "it may be the only copy");
@@ -138,14 +142,14 @@ fn the_log_of_a_witness_stays_while_no_server_has_a_snapshot() {
 
 #[test]
 fn a_promoted_one_has_all_locks_and_may_lead() {
-    let (mut world, arbiter) = arbited();
+    let (mut world, arbiter) = cluster_with_witness();
     let leader = world.leader();
     hold(&mut world, leader, "a");
-    work(&mut world, leader, 0, 120);
+    acquire_locks(&mut world, leader, 0, 120);
     world.run(Duration::from_secs(3));
-    role(&mut world, arbiter, Role::Voter);
+    set_role(&mut world, arbiter, Role::Voter);
     assert_eq!(world.reopened, [arbiter, arbiter]);
-    assert_eq!(world.nodes[&arbiter].machine.form(), StateScope::Full);
+    assert_eq!(world.nodes[&arbiter].machine.scope(), StateScope::Full);
     assert_eq!(applied(&world, arbiter), applied(&world, world.leader()));
     let leader = world.leader();
     world.step(
@@ -156,28 +160,28 @@ fn a_promoted_one_has_all_locks_and_may_lead() {
     );
     world.run(A_WHILE);
     assert_eq!(world.leader(), arbiter);
-    is_held(&mut world, arbiter, "a");
+    assert_held(&mut world, arbiter, "a");
 }
 
 #[test]
 fn a_leader_that_is_to_vote_only_lets_another_one_lead() {
-    let mut world = forgetful(CatchUpBudget::default());
+    let mut world = cluster_without_log_cache(CatchUpBudget::default());
     let leader = world.leader();
     hold(&mut world, leader, "a");
-    role(&mut world, leader, Role::QuorumOnly);
+    set_role(&mut world, leader, Role::QuorumOnly);
     assert_eq!(world.reopened, [leader]);
     let other = world.leader();
     assert_ne!(other, leader);
-    is_held(&mut world, other, "a");
+    assert_held(&mut world, other, "a");
 }
 
 #[test]
 fn a_snapshot_that_rots_there_is_fetched_once_more() {
-    let (mut world, arbiter) = arbited();
+    let (mut world, arbiter) = cluster_with_witness();
     let leader = world.leader();
-    work(&mut world, leader, 0, 100);
+    acquire_locks(&mut world, leader, 0, 100);
     world.run(Duration::from_secs(3));
-    let kept = newest(&world, arbiter);
+    let kept = newest_snapshot(&world, arbiter);
     world
         .disks
         .get_mut(&arbiter)
@@ -196,17 +200,17 @@ fn a_snapshot_that_rots_there_is_fetched_once_more() {
     );
     world.run(Duration::from_secs(5));
     assert!(
-        newest(&world, arbiter) >= kept,
+        newest_snapshot(&world, arbiter) >= kept,
         "or another start would find none"
     );
 }
 
 #[test]
 fn a_removed_witness_leaves_without_fetching_the_locks() {
-    let (mut world, arbiter) = arbited();
+    let (mut world, arbiter) = cluster_with_witness();
     let leader = world.leader();
     let node = NodeId::new(arbiter);
-    make(&mut world, leader, Change::Remove { node });
+    apply_change(&mut world, leader, Change::Remove { node });
     world.run(A_WHILE * 2);
     assert_eq!(world.reopened, [arbiter], "it needs no locks to leave");
     let halted = |(node, why): &(u64, HaltReason)| {

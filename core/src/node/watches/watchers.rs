@@ -25,7 +25,7 @@ pub(super) struct Watcher {
 }
 
 impl Watcher {
-    pub(super) const fn by(&self) -> (&Identity, ZoneId) {
+    pub(super) const fn requester(&self) -> (&Identity, ZoneId) {
         (&self.by.0, self.by.1)
     }
 
@@ -34,7 +34,7 @@ impl Watcher {
     }
 
     /// The zone and a hash of the lock, if this watches a single one.
-    fn lock(&self) -> Option<(ZoneId, u64)> {
+    fn watched_lock(&self) -> Option<(ZoneId, u64)> {
         match &self.what {
             Watched::Locks(EventQuery {
                 of: Scope::Lock(key),
@@ -74,34 +74,34 @@ impl Watchers {
         self.all.get(&tag)
     }
 
-    pub(super) fn first(&self, most: usize) -> Vec<Tag> {
+    pub(super) fn first_tags(&self, most: usize) -> Vec<Tag> {
         self.all.keys().take(most).copied().collect()
     }
 
     /// The watcher whose wait ends first.
-    pub(super) fn first_end(&self) -> Option<(HostTime, Tag)> {
+    pub(super) fn next_timeout(&self) -> Option<(HostTime, Tag)> {
         self.ends.first().copied()
     }
 
-    pub(super) fn has_of_one(&self) -> bool {
+    pub(super) fn has_single_lock_watchers(&self) -> bool {
         !self.of_one.is_empty()
     }
 
-    pub(super) fn has_of_many(&self) -> bool {
+    pub(super) fn has_multi_lock_watchers(&self) -> bool {
         !self.of_many.is_empty()
     }
 
     pub(super) fn has_due(&self) -> bool {
-        !self.due.is_empty() || self.are_many_due()
+        !self.due.is_empty() || self.has_multi_lock_due()
     }
 
-    pub(super) const fn are_many_due(&self) -> bool {
+    pub(super) const fn has_multi_lock_due(&self) -> bool {
         self.many_due.is_some()
     }
 
     /// Whether this is a watcher of one lock that has missed no event.
     pub(super) fn is_up_to_date(&self, tag: Tag) -> bool {
-        let lock = self.all.get(&tag).and_then(Watcher::lock);
+        let lock = self.all.get(&tag).and_then(Watcher::watched_lock);
         let idle = lock.and_then(|lock| self.of_one.get(&lock));
         idle.is_some_and(|tags| tags.contains(&tag))
     }
@@ -126,7 +126,7 @@ impl Watchers {
             self.ends.remove(&(until, tag));
         }
         self.of_many.remove(&tag);
-        if let Some(lock) = watcher.lock()
+        if let Some(lock) = watcher.watched_lock()
             && let Some(tags) = self.of_one.get_mut(&lock)
         {
             tags.remove(&tag);
@@ -137,7 +137,7 @@ impl Watchers {
     }
 
     /// Records that nothing happened to the locks of a watcher up to here.
-    pub(super) fn advance(&mut self, tag: Tag, upto: EventId) {
+    pub(super) fn advance_cursor(&mut self, tag: Tag, upto: EventId) {
         if let Some(Watched::Locks(query)) = self.all.get_mut(&tag).map(|it| &mut it.what) {
             query.after = query.after.max(Some(upto));
         }
@@ -152,7 +152,7 @@ impl Watchers {
     }
 
     pub(super) fn make_idle(&mut self, tag: Tag) {
-        match self.all.get(&tag).map(Watcher::lock) {
+        match self.all.get(&tag).map(Watcher::watched_lock) {
             Some(Some(lock)) => drop(self.of_one.entry(lock).or_default().insert(tag)),
             Some(None) => drop(self.of_many.insert(tag)),
             None => {}
@@ -177,8 +177,8 @@ impl Watchers {
         self.due.extend(groups.map(|(_, tags)| (told, tags)));
     }
 
-    pub(super) fn make_many_due(&mut self) {
-        self.many_due = self.has_of_many().then_some(Unbounded);
+    pub(super) fn make_multi_lock_due(&mut self) {
+        self.many_due = self.has_multi_lock_watchers().then_some(Unbounded);
     }
 
     /// Takes the next due watcher, which may have gone. The two kinds take turns, because the
@@ -186,22 +186,26 @@ impl Watchers {
     pub(super) fn take_due(&mut self) -> Option<Tag> {
         self.was_turn_of_many = !self.was_turn_of_many;
         match self.was_turn_of_many {
-            true => self.take_of_many().or_else(|| self.take_of_group()),
-            false => self.take_of_group().or_else(|| self.take_of_many()),
+            true => self
+                .take_due_multi_lock()
+                .or_else(|| self.take_due_single_lock()),
+            false => self
+                .take_due_single_lock()
+                .or_else(|| self.take_due_multi_lock()),
         }
     }
 
-    fn take_of_group(&mut self) -> Option<Tag> {
+    fn take_due_single_lock(&mut self) -> Option<Tag> {
         let (told, tags) = self.due.front_mut()?;
         let (told, tag) = (*told, tags.pop_first()?);
         if tags.is_empty() {
             self.due.pop_front();
         }
-        self.advance(tag, told);
+        self.advance_cursor(tag, told);
         Some(tag)
     }
 
-    fn take_of_many(&mut self) -> Option<Tag> {
+    fn take_due_multi_lock(&mut self) -> Option<Tag> {
         let from = self.many_due.take()?;
         let tag = *self.of_many.range((from, Unbounded)).next()?;
         self.of_many.remove(&tag);
@@ -209,7 +213,7 @@ impl Watchers {
         Some(tag)
     }
 
-    pub(super) fn is_sound(&self) -> bool {
+    pub(super) fn is_consistent(&self) -> bool {
         let idle = || self.of_one.values().flatten().chain(&self.of_many);
         let waiting = self.all.values().filter(|it| it.has_waited());
         self.ends.len() == waiting.count()

@@ -1,7 +1,7 @@
 //! The details of a refusal because a limit or a user's quota is reached.
 
-use crate::config::command;
-use crate::protocol::key::{Key, LIMIT_NAME, text_in};
+use crate::config::grant_command_hint;
+use crate::protocol::key::{Key, LIMIT_NAME, reserved_text};
 use alloc::string::{String, ToString};
 use core::fmt;
 
@@ -19,14 +19,14 @@ pub struct LimitFull {
 impl LimitFull {
     /// The name of the limit, or of the override as `LIMIT/OVERRIDE`.
     pub fn limit(&self) -> &str {
-        text_in(self.counter.as_bytes(), LIMIT_NAME)
+        reserved_text(self.counter.as_bytes(), LIMIT_NAME)
     }
 }
 
 impl fmt::Display for LimitFull {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (limit, max, used) = (self.limit(), self.max, self.used);
-        let values = self.counter.without(LIMIT_NAME);
+        let values = self.counter.without_pair(LIMIT_NAME);
         let values = values.map(|key| key.to_string()).unwrap_or_default();
         write!(f, "limit {limit} allows {max} at once for {values}")?;
         if used == 0 && max > 0 {
@@ -40,7 +40,7 @@ impl fmt::Display for LimitFull {
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 #[error(
     "user {user} may hold and wait for {max} locks at once in zone {zone}; an admin can allow more: {} --max-locks N",
-    command(user, "lock LOCKS", zone)
+    grant_command_hint(user, "lock LOCKS", zone)
 )]
 pub struct UserFull {
     /// The user.

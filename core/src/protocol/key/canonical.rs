@@ -1,9 +1,9 @@
 //! Writes and reads the canonical form of keys.
 
-use super::reserved_pairs::{COUNT_NAME, stands_alone};
+use super::reserved_pairs::{COUNT_NAME, is_standalone_name};
 use super::{KeyError, PAIR_PREFIX, PATH_NAME, Value};
 use crate::base::limits::{KEY_BYTES_MAX, KEY_PAIRS_MAX, NAME_BYTES_MAX, VALUE_BYTES_MAX};
-use crate::base::name_pairs::{BYTES, RawPair, STRING, first_zero, width};
+use crate::base::name_pairs::{BYTES, RawPair, STRING, first_zero, value_width};
 use alloc::borrow::Cow;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -27,39 +27,39 @@ const SIGN_32: u32 = 1 << 31;
 const SIGN_64: u64 = 1 << 63;
 
 /// Writes one pair, after checking it.
-pub(super) fn put_pair(out: &mut Vec<u8>, name: &str, value: &Value) -> Result<(), KeyError> {
+pub(super) fn write_pair(out: &mut Vec<u8>, name: &str, value: &Value) -> Result<(), KeyError> {
     if name.is_empty() {
         return Err(KeyError::NameEmpty);
     }
     if name.len() > NAME_BYTES_MAX {
         return Err(KeyError::NameTooLong { len: name.len() });
     }
-    put_escaped(out, name.as_bytes());
+    write_escaped(out, name.as_bytes());
     out.push(0);
     match value {
-        Value::U8(number) => put(out, U8, &number.to_be_bytes()),
-        Value::U16(number) => put(out, U16, &number.to_be_bytes()),
-        Value::U32(number) => put(out, U32, &number.to_be_bytes()),
-        Value::U64(number) => put(out, U64, &number.to_be_bytes()),
-        Value::I8(number) => put(out, I8, &(number ^ i8::MIN).to_be_bytes()),
-        Value::I16(number) => put(out, I16, &(number ^ i16::MIN).to_be_bytes()),
-        Value::I32(number) => put(out, I32, &(number ^ i32::MIN).to_be_bytes()),
-        Value::I64(number) => put(out, I64, &(number ^ i64::MIN).to_be_bytes()),
-        Value::F32(number) => put(out, F32, &sortable_32(*number)?.to_be_bytes()),
-        Value::F64(number) => put(out, F64, &sortable_64(*number)?.to_be_bytes()),
-        Value::String(text) => put_bytes(out, STRING, text.as_bytes())?,
-        Value::Bytes(bytes) => put_bytes(out, BYTES, bytes)?,
+        Value::U8(number) => write_fixed_value(out, U8, &number.to_be_bytes()),
+        Value::U16(number) => write_fixed_value(out, U16, &number.to_be_bytes()),
+        Value::U32(number) => write_fixed_value(out, U32, &number.to_be_bytes()),
+        Value::U64(number) => write_fixed_value(out, U64, &number.to_be_bytes()),
+        Value::I8(number) => write_fixed_value(out, I8, &(number ^ i8::MIN).to_be_bytes()),
+        Value::I16(number) => write_fixed_value(out, I16, &(number ^ i16::MIN).to_be_bytes()),
+        Value::I32(number) => write_fixed_value(out, I32, &(number ^ i32::MIN).to_be_bytes()),
+        Value::I64(number) => write_fixed_value(out, I64, &(number ^ i64::MIN).to_be_bytes()),
+        Value::F32(number) => write_fixed_value(out, F32, &f32_to_sortable(*number)?.to_be_bytes()),
+        Value::F64(number) => write_fixed_value(out, F64, &f64_to_sortable(*number)?.to_be_bytes()),
+        Value::String(text) => write_bytes_value(out, STRING, text.as_bytes())?,
+        Value::Bytes(bytes) => write_bytes_value(out, BYTES, bytes)?,
     }
     Ok(())
 }
 
 /// The bytes of the key of a path that has no zero.
-pub(super) const fn len_of_path(path: &str) -> usize {
+pub(super) const fn encoded_path_len(path: &str) -> usize {
     PATH_START.len() + path.len() + 1
 }
 
 /// Writes the one pair of a path, after checking it.
-pub(super) fn put_path(out: &mut impl BufMut, path: &str) -> Result<(), KeyError> {
+pub(super) fn write_path(out: &mut impl BufMut, path: &str) -> Result<(), KeyError> {
     if path.is_empty() {
         return Err(KeyError::Empty);
     }
@@ -67,38 +67,38 @@ pub(super) fn put_path(out: &mut impl BufMut, path: &str) -> Result<(), KeyError
         return Err(KeyError::NameTooLong { len: path.len() });
     }
     out.put_slice(PATH_START);
-    put_escaped(out, path.as_bytes());
+    write_escaped(out, path.as_bytes());
     out.put_u8(0);
     Ok(())
 }
 
 /// The path in a key that was checked before, if it is one.
-pub(super) fn path(bytes: &[u8]) -> Option<Cow<'_, str>> {
+pub(super) fn decode_path(bytes: &[u8]) -> Option<Cow<'_, str>> {
     let escaped = bytes.strip_prefix(PATH_START)?.strip_suffix(&[0])?;
     match core::str::from_utf8(escaped) {
         Ok(path) => Some(Cow::Borrowed(path)),
         // The escape of a zero is not UTF-8.
-        Err(_) => Some(Cow::Owned(text(&unescaped(escaped)))),
+        Err(_) => Some(Cow::Owned(lossy_string(&unescape(escaped)))),
     }
 }
 
-fn put(out: &mut Vec<u8>, tag: u8, value: &[u8]) {
+fn write_fixed_value(out: &mut Vec<u8>, tag: u8, value: &[u8]) {
     out.push(tag);
     out.extend_from_slice(value);
 }
 
-fn put_bytes(out: &mut Vec<u8>, tag: u8, value: &[u8]) -> Result<(), KeyError> {
+fn write_bytes_value(out: &mut Vec<u8>, tag: u8, value: &[u8]) -> Result<(), KeyError> {
     if value.len() > VALUE_BYTES_MAX {
         return Err(KeyError::ValueTooLong { len: value.len() });
     }
     out.push(tag);
-    put_escaped(out, value);
+    write_escaped(out, value);
     out.push(0);
     Ok(())
 }
 
 /// Writes `bytes` with each zero as `00 ff`.
-pub(super) fn put_escaped(out: &mut impl BufMut, mut bytes: &[u8]) {
+pub(super) fn write_escaped(out: &mut impl BufMut, mut bytes: &[u8]) {
     while let Some((piece, rest)) = first_zero(bytes).and_then(|at| bytes.split_at_checked(at + 1))
     {
         out.put_slice(piece);
@@ -108,7 +108,7 @@ pub(super) fn put_escaped(out: &mut impl BufMut, mut bytes: &[u8]) {
     out.put_slice(bytes);
 }
 
-fn sortable_32(number: f32) -> Result<u32, KeyError> {
+fn f32_to_sortable(number: f32) -> Result<u32, KeyError> {
     if number.is_nan() {
         return Err(KeyError::NotANumber);
     }
@@ -120,7 +120,7 @@ fn sortable_32(number: f32) -> Result<u32, KeyError> {
     })
 }
 
-fn sortable_64(number: f64) -> Result<u64, KeyError> {
+fn f64_to_sortable(number: f64) -> Result<u64, KeyError> {
     if number.is_nan() {
         return Err(KeyError::NotANumber);
     }
@@ -132,7 +132,7 @@ fn sortable_64(number: f64) -> Result<u64, KeyError> {
     })
 }
 
-const fn number_32(sortable: u32) -> f32 {
+const fn f32_from_sortable(sortable: u32) -> f32 {
     f32::from_bits(if sortable & SIGN_32 == 0 {
         !sortable
     } else {
@@ -140,7 +140,7 @@ const fn number_32(sortable: u32) -> f32 {
     })
 }
 
-const fn number_64(sortable: u64) -> f64 {
+const fn f64_from_sortable(sortable: u64) -> f64 {
     f64::from_bits(if sortable & SIGN_64 == 0 {
         !sortable
     } else {
@@ -161,7 +161,7 @@ pub(super) fn check(bytes: &[u8]) -> Result<(), KeyError> {
     let mut count = 0;
     while reader.at < bytes.len() {
         let start = reader.at;
-        let pair = reader.pair()?;
+        let pair = reader.read_pair()?;
         count += usize::from(!pair.name.starts_with(b"_"));
         if count > KEY_PAIRS_MAX {
             return Err(KeyError::TooManyPairs { count });
@@ -170,7 +170,7 @@ pub(super) fn check(bytes: &[u8]) -> Result<(), KeyError> {
             return Err(not_canonical(start, "a name after the one before"));
         }
         before = Some(pair.name);
-        if stands_alone(pair.name) || pair.name == COUNT_NAME.as_bytes() {
+        if is_standalone_name(pair.name) || pair.name == COUNT_NAME.as_bytes() {
             let whole = start == 0 && reader.at == bytes.len();
             let path = pair.name == PATH_NAME.as_bytes() && pair.tag == STRING;
             let of_pair = pair.name.strip_prefix(PAIR_PREFIX.as_bytes());
@@ -192,14 +192,14 @@ fn check_path(escaped: &[u8]) -> Result<(), KeyError> {
 }
 
 fn check_name_len(escaped: &[u8]) -> Result<(), KeyError> {
-    len_above(escaped, NAME_BYTES_MAX).map_or(Ok(()), |len| Err(KeyError::NameTooLong { len }))
+    len_if_above(escaped, NAME_BYTES_MAX).map_or(Ok(()), |len| Err(KeyError::NameTooLong { len }))
 }
 
 /// The pairs of a key that was checked before.
-pub(super) fn pairs(bytes: &[u8]) -> Vec<(String, Value)> {
-    let pairs = RawPair::all(bytes);
+pub(super) fn decode_pairs(bytes: &[u8]) -> Vec<(String, Value)> {
+    let pairs = RawPair::parse_all(bytes);
     pairs
-        .map(|pair| (text(&unescaped(pair.name)), pair.decode()))
+        .map(|pair| (lossy_string(&unescape(pair.name)), pair.decode()))
         .collect()
 }
 
@@ -214,29 +214,30 @@ const TYPES: [&str; 12] = [
 ];
 
 /// The tag of the type with this name.
-pub(crate) fn tag_of(name: &str) -> Option<u8> {
+pub(crate) fn type_tag(name: &str) -> Option<u8> {
     let at = TYPES.iter().position(|known| *known == name)?;
     u8::try_from(at + 1).ok()
 }
 
 impl<'a> PairReader<'a> {
-    fn pair(&mut self) -> Result<RawPair<'a>, KeyError> {
+    fn read_pair(&mut self) -> Result<RawPair<'a>, KeyError> {
         let start = self.at;
-        let name = self.escaped(true)?;
+        let name = self.read_escaped(true)?;
         if name.is_empty() {
             return Err(not_canonical(start, "a name"));
         }
         check_name_len(name)?;
         let tag_at = self.at;
-        let tag = self.fixed(1)?.first().copied().unwrap_or_default();
+        let tag = self.read_fixed(1)?.first().copied().unwrap_or_default();
         let start = self.at;
         let value = match tag {
-            F32 => self.float(4)?,
-            F64 => self.float(8)?,
-            STRING | BYTES => self.escaped(tag == STRING)?,
-            _ => self.fixed(width(tag).ok_or(not_canonical(tag_at, "the tag of a type"))?)?,
+            F32 => self.read_float(4)?,
+            F64 => self.read_float(8)?,
+            STRING | BYTES => self.read_escaped(tag == STRING)?,
+            _ => self
+                .read_fixed(value_width(tag).ok_or(not_canonical(tag_at, "the tag of a type"))?)?,
         };
-        if len_above(value, VALUE_BYTES_MAX).is_some() {
+        if len_if_above(value, VALUE_BYTES_MAX).is_some() {
             return Err(KeyError::ValueTooLong {
                 len: self.at - start,
             });
@@ -244,7 +245,7 @@ impl<'a> PairReader<'a> {
         Ok(RawPair { name, tag, value })
     }
 
-    fn fixed(&mut self, len: usize) -> Result<&'a [u8], KeyError> {
+    fn read_fixed(&mut self, len: usize) -> Result<&'a [u8], KeyError> {
         let value = self
             .bytes
             .get(self.at..self.at + len)
@@ -253,16 +254,16 @@ impl<'a> PairReader<'a> {
         Ok(value)
     }
 
-    /// Reads a float that is neither NaN nor -0, which [`put_pair`] never writes.
-    fn float(&mut self, len: usize) -> Result<&'a [u8], KeyError> {
+    /// Reads a float that is neither NaN nor -0, which [`write_pair`] never writes.
+    fn read_float(&mut self, len: usize) -> Result<&'a [u8], KeyError> {
         let start = self.at;
-        let value = self.fixed(len)?;
-        let sortable = big_endian(value);
+        let value = self.read_fixed(len)?;
+        let sortable = read_big_endian(value);
         let (nan, minus_zero) = if len == 4 {
             let sortable = u32::try_from(sortable).unwrap_or_default();
-            (number_32(sortable).is_nan(), sortable == !SIGN_32)
+            (f32_from_sortable(sortable).is_nan(), sortable == !SIGN_32)
         } else {
-            (number_64(sortable).is_nan(), sortable == !SIGN_64)
+            (f64_from_sortable(sortable).is_nan(), sortable == !SIGN_64)
         };
         if nan || minus_zero {
             return Err(not_canonical(start, "a number other than -0"));
@@ -271,7 +272,7 @@ impl<'a> PairReader<'a> {
     }
 
     /// Reads up to the next zero that is not escaped, and leaves that out.
-    fn escaped(&mut self, utf8: bool) -> Result<&'a [u8], KeyError> {
+    fn read_escaped(&mut self, utf8: bool) -> Result<&'a [u8], KeyError> {
         let start = self.at;
         loop {
             let rest = self.bytes.get(self.at..).unwrap_or_default();
@@ -296,43 +297,43 @@ impl<'a> PairReader<'a> {
 
 impl RawPair<'_> {
     pub(crate) fn decode(self) -> Value {
-        let number = big_endian(self.value);
+        let number = read_big_endian(self.value);
         match self.tag {
-            U8 => Value::U8(low(number)),
-            U16 => Value::U16(low(number)),
-            U32 => Value::U32(low(number)),
+            U8 => Value::U8(narrow_int(number)),
+            U16 => Value::U16(narrow_int(number)),
+            U32 => Value::U32(narrow_int(number)),
             U64 => Value::U64(number),
-            I8 => Value::I8(low::<u8>(number).cast_signed() ^ i8::MIN),
-            I16 => Value::I16(low::<u16>(number).cast_signed() ^ i16::MIN),
-            I32 => Value::I32(low::<u32>(number).cast_signed() ^ i32::MIN),
+            I8 => Value::I8(narrow_int::<u8>(number).cast_signed() ^ i8::MIN),
+            I16 => Value::I16(narrow_int::<u16>(number).cast_signed() ^ i16::MIN),
+            I32 => Value::I32(narrow_int::<u32>(number).cast_signed() ^ i32::MIN),
             I64 => Value::I64(number.cast_signed() ^ i64::MIN),
-            F32 => Value::F32(number_32(low(number))),
-            F64 => Value::F64(number_64(number)),
-            STRING => Value::String(text(&unescaped(self.value))),
-            _ => Value::Bytes(unescaped(self.value)),
+            F32 => Value::F32(f32_from_sortable(narrow_int(number))),
+            F64 => Value::F64(f64_from_sortable(number)),
+            STRING => Value::String(lossy_string(&unescape(self.value))),
+            _ => Value::Bytes(unescape(self.value)),
         }
     }
 }
 
 /// Reads a big-endian number of at most eight bytes.
-fn big_endian(bytes: &[u8]) -> u64 {
+fn read_big_endian(bytes: &[u8]) -> u64 {
     bytes
         .iter()
         .take(8)
         .fold(0, |number, byte| number << 8 | u64::from(*byte))
 }
 
-fn low<T: TryFrom<u64> + Default>(number: u64) -> T {
+fn narrow_int<T: TryFrom<u64> + Default>(number: u64) -> T {
     T::try_from(number).unwrap_or_default()
 }
 
 /// The length of a text without its escapes, if that is above `max`.
-fn len_above(escaped: &[u8], max: usize) -> Option<usize> {
+fn len_if_above(escaped: &[u8], max: usize) -> Option<usize> {
     let len = || escaped.len() - escaped.iter().filter(|byte| **byte == 0).count();
     (escaped.len() > max).then(len).filter(|len| *len > max)
 }
 
-fn unescaped(escaped: &[u8]) -> Vec<u8> {
+fn unescape(escaped: &[u8]) -> Vec<u8> {
     let mut out = Vec::with_capacity(escaped.len());
     let mut bytes = escaped.iter();
     while let Some(byte) = bytes.next() {
@@ -344,7 +345,7 @@ fn unescaped(escaped: &[u8]) -> Vec<u8> {
     out
 }
 
-fn text(bytes: &[u8]) -> String {
+fn lossy_string(bytes: &[u8]) -> String {
     String::from_utf8_lossy(bytes).into_owned()
 }
 

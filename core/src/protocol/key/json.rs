@@ -4,9 +4,9 @@
 //! Willow's spellings of a type are read too. `core` has no JSON library, since those need `std` to
 //! keep the digits of a number.
 
-use super::text::bytes_of;
+use super::text::parse_hex;
 use super::{KeyError, KeyTextReader, Value};
-use crate::base::values::{keyword, number};
+use crate::base::values::{normalize_keyword, parse_integer};
 use alloc::string::String;
 use alloc::vec::Vec;
 
@@ -33,39 +33,43 @@ impl Value {
     /// The text is not such a value.
     pub fn from_json(json: &str) -> Result<Option<Self>, KeyError> {
         let mut reader = KeyTextReader::new(json);
-        let value = reader.json_value()?;
-        reader.end().map(|()| value)
+        let value = reader.read_json_value()?;
+        reader.expect_end().map(|()| value)
     }
 }
 
 /// If the text is a rule check of Willow, `{"KeyValues": {…}}`, a reader for the pairs in it.
-pub(super) fn rule_check(text: &str) -> Option<KeyTextReader<'_>> {
+pub(super) fn rule_check_reader(text: &str) -> Option<KeyTextReader<'_>> {
     let inside = text.trim_end().strip_suffix('}')?.trim_end();
     let mut reader = KeyTextReader::new(inside.strip_suffix(',').unwrap_or(inside));
-    reader.json_first_name().filter(|it| it == "KeyValues")?;
+    reader
+        .read_json_first_name()
+        .filter(|it| it == "KeyValues")?;
     // A pair may have this name too. Its members are not objects.
     let mut ahead = reader.clone();
-    ahead.json_first_name()?;
-    ahead.spaces();
-    ahead.skip("{").then_some(reader)
+    ahead.read_json_first_name()?;
+    ahead.skip_spaces();
+    ahead.skip_if_next("{").then_some(reader)
 }
 
 /// The value of an object with these members, which are sorted by name. An error says what was
 /// expected.
-fn of_members(members: &[(&str, &JsonScalar)]) -> Result<Option<Value>, &'static str> {
+fn value_from_members(members: &[(&str, &JsonScalar)]) -> Result<Option<Value>, &'static str> {
     use JsonScalar::{Literal, Null};
     match members {
-        [("type", JsonScalar::String(kind)), ("value", value)] => typed(kind, value).map(Some),
+        [("type", JsonScalar::String(kind)), ("value", value)] => {
+            parse_typed_value(kind, value).map(Some)
+        }
         [("Type", Literal(kind))] | [("Data", Null), ("Type", Literal(kind))] if kind == "1024" => {
             Ok(None)
         }
         [("Data", value), ("Type", Literal(kind))] => {
             let at = kind.parse::<usize>().ok();
             let kind = at.and_then(|at| WILLOW_TYPES.get(at.checked_sub(1)?));
-            typed(kind.ok_or("a Type from 1 to 13")?, value).map(Some)
+            parse_typed_value(kind.ok_or("a Type from 1 to 13")?, value).map(Some)
         }
         [("DataType", Literal(kind)), ("Value", value)] => match kind == "12" {
-            true => typed("string", value).map(Some),
+            true => parse_typed_value("string", value).map(Some),
             false => Err("the DataType 12, a string"),
         },
         _ => Err(VALUE),
@@ -73,26 +77,26 @@ fn of_members(members: &[(&str, &JsonScalar)]) -> Result<Option<Value>, &'static
 }
 
 /// A number may be a string of digits, since many JSON libraries have no 64-bit numbers.
-fn typed(kind: &str, value: &JsonScalar) -> Result<Value, &'static str> {
+fn parse_typed_value(kind: &str, value: &JsonScalar) -> Result<Value, &'static str> {
     let (text, string) = match value {
         JsonScalar::String(text) => (text, Some(text)),
         JsonScalar::Literal(text) => (text, None),
         JsonScalar::Null => return Err("a value that is not null"),
     };
-    let number = match &*keyword(kind) {
-        "u8" => number(text).map(Value::U8),
-        "u16" => number(text).map(Value::U16),
-        "u32" => number(text).map(Value::U32),
-        "u64" => number(text).map(Value::U64),
-        "i8" => number(text).map(Value::I8),
-        "i16" => number(text).map(Value::I16),
-        "i32" => number(text).map(Value::I32),
-        "i64" => number(text).map(Value::I64),
-        "f32" => number(text).map(Value::F32),
-        "f64" => number(text).map(Value::F64),
+    let number = match &*normalize_keyword(kind) {
+        "u8" => parse_integer(text).map(Value::U8),
+        "u16" => parse_integer(text).map(Value::U16),
+        "u32" => parse_integer(text).map(Value::U32),
+        "u64" => parse_integer(text).map(Value::U64),
+        "i8" => parse_integer(text).map(Value::I8),
+        "i16" => parse_integer(text).map(Value::I16),
+        "i32" => parse_integer(text).map(Value::I32),
+        "i64" => parse_integer(text).map(Value::I64),
+        "f32" => parse_integer(text).map(Value::F32),
+        "f64" => parse_integer(text).map(Value::F64),
         "string" => return string.cloned().map(Value::String).ok_or("a string"),
         "bytes" => {
-            let bytes = string.and_then(|hex| bytes_of(hex));
+            let bytes = string.and_then(|hex| parse_hex(hex));
             return bytes.map(Value::Bytes).ok_or("a string of hex digits");
         }
         _ => return Err("one of the types u8 u16 u32 u64 i8 i16 i32 i64 f32 f64 string bytes"),
@@ -102,65 +106,65 @@ fn typed(kind: &str, value: &JsonScalar) -> Result<Value, &'static str> {
 
 impl KeyTextReader<'_> {
     /// Takes the beginning of an object, up to the colon of its first member.
-    fn json_first_name(&mut self) -> Option<String> {
-        self.skip("\u{feff}");
-        self.spaces();
-        self.skip("{").then_some(())?;
-        self.spaces();
-        self.json_name()
+    fn read_json_first_name(&mut self) -> Option<String> {
+        self.skip_if_next("\u{feff}");
+        self.skip_spaces();
+        self.skip_if_next("{").then_some(())?;
+        self.skip_spaces();
+        self.read_json_name()
     }
 
     /// Takes the name of a member with its colon, if one comes next.
-    pub(super) fn json_name(&mut self) -> Option<String> {
+    pub(super) fn read_json_name(&mut self) -> Option<String> {
         let mut ahead = self.clone();
-        let name = ahead.json_string().ok()?;
-        ahead.spaces();
-        ahead.skip(":").then(|| {
+        let name = ahead.read_json_string().ok()?;
+        ahead.skip_spaces();
+        ahead.skip_if_next(":").then(|| {
             *self = ahead;
             name
         })
     }
 
     /// Takes the value of a member. `null` is `None`.
-    pub(super) fn json_value(&mut self) -> Result<Option<Value>, KeyError> {
-        self.spaces();
+    pub(super) fn read_json_value(&mut self) -> Result<Option<Value>, KeyError> {
+        self.skip_spaces();
         let start = self.clone();
-        if !self.skip("{") {
-            return Ok(match self.json_scalar()? {
+        if !self.skip_if_next("{") {
+            return Ok(match self.read_json_scalar()? {
                 JsonScalar::String(text) | JsonScalar::Literal(text) => Some(Value::String(text)),
                 JsonScalar::Null => None,
             });
         }
-        let members = self.json_members()?;
+        let members = self.read_json_members()?;
         let mut members: Vec<_> = members.iter().map(|(name, it)| (&**name, it)).collect();
         members.sort_by_key(|(name, _)| *name);
-        of_members(&members).map_err(|expected| start.wrong(expected))
+        value_from_members(&members).map_err(|expected| start.syntax_error(expected))
     }
 
     /// Takes the rest of an object whose members are scalars.
-    fn json_members(&mut self) -> Result<Vec<(String, JsonScalar)>, KeyError> {
+    fn read_json_members(&mut self) -> Result<Vec<(String, JsonScalar)>, KeyError> {
         let mut members = Vec::new();
-        self.spaces();
-        while !self.skip("}") {
-            let name = self.json_name().ok_or(self.wrong(VALUE))?;
-            members.push((name, self.json_scalar()?));
-            self.spaces();
+        self.skip_spaces();
+        while !self.skip_if_next("}") {
+            let name = self.read_json_name().ok_or(self.syntax_error(VALUE))?;
+            members.push((name, self.read_json_scalar()?));
+            self.skip_spaces();
             if !self.rest().starts_with('}') {
-                self.take(',', "a comma, or }")?;
-                self.spaces();
+                self.expect_char(',', "a comma, or }")?;
+                self.skip_spaces();
             }
         }
         Ok(members)
     }
 
-    fn json_scalar(&mut self) -> Result<JsonScalar, KeyError> {
-        self.spaces();
+    fn read_json_scalar(&mut self) -> Result<JsonScalar, KeyError> {
+        self.skip_spaces();
         if self.rest().starts_with('"') {
-            return self.json_string().map(JsonScalar::String);
+            return self.read_json_string().map(JsonScalar::String);
         }
-        let wrong = self.wrong(VALUE);
+        let wrong = self.syntax_error(VALUE);
         let is_literal = |letter: char| letter.is_ascii_alphanumeric() || "+-.".contains(letter);
-        match self.word(is_literal, VALUE)? {
+        match self.read_word(is_literal, VALUE)? {
             "null" => Ok(JsonScalar::Null),
             word if word == "true" || word == "false" || is_decimal(word) => {
                 Ok(JsonScalar::Literal(word.into()))
@@ -169,49 +173,53 @@ impl KeyTextReader<'_> {
         }
     }
 
-    fn json_string(&mut self) -> Result<String, KeyError> {
-        self.take('"', "a quote")?;
+    fn read_json_string(&mut self) -> Result<String, KeyError> {
+        self.expect_char('"', "a quote")?;
         let mut text = String::new();
         loop {
-            match self.letter("a closing quote")? {
+            match self.read_char("a closing quote")? {
                 '"' => return Ok(text),
-                '\\' => text.push(self.json_escape()?),
+                '\\' => text.push(self.read_json_escape()?),
                 letter => text.push(letter),
             }
         }
     }
 
-    pub(super) fn json_escape(&mut self) -> Result<char, KeyError> {
+    pub(super) fn read_json_escape(&mut self) -> Result<char, KeyError> {
         const EXPECTED: &str = r#"an escape of JSON, such as \", \n or \u00e9"#;
-        let wrong = self.wrong(EXPECTED);
-        Ok(match self.letter(EXPECTED)? {
+        let wrong = self.syntax_error(EXPECTED);
+        Ok(match self.read_char(EXPECTED)? {
             letter @ ('"' | '\\' | '/') => letter,
             'b' => '\u{8}',
             'f' => '\u{c}',
             'n' => '\n',
             'r' => '\r',
             't' => '\t',
-            'u' => self.json_character().ok_or(wrong)?,
+            'u' => self.read_json_unicode_escape().ok_or(wrong)?,
             _ => return Err(wrong),
         })
     }
 
     /// Takes the digits after `\u`, and the second escape of a surrogate pair.
-    fn json_character(&mut self) -> Option<char> {
-        let first = self.json_code_unit()?;
-        let is_pair = (0xd800..0xdc00).contains(&first) && self.skip("\\u");
-        let second = if is_pair { self.json_code_unit() } else { None };
+    fn read_json_unicode_escape(&mut self) -> Option<char> {
+        let first = self.read_json_code_unit()?;
+        let is_pair = (0xd800..0xdc00).contains(&first) && self.skip_if_next("\\u");
+        let second = if is_pair {
+            self.read_json_code_unit()
+        } else {
+            None
+        };
         char::decode_utf16([first].into_iter().chain(second))
             .next()?
             .ok()
     }
 
-    fn json_code_unit(&mut self) -> Option<u16> {
+    fn read_json_code_unit(&mut self) -> Option<u16> {
         let digits = self.rest().get(..4)?;
         let is_hex = digits.bytes().all(|digit| digit.is_ascii_hexdigit());
         u16::from_str_radix(digits, 16)
             .ok()
-            .filter(|_| is_hex && self.skip(digits))
+            .filter(|_| is_hex && self.skip_if_next(digits))
     }
 }
 

@@ -2,7 +2,7 @@
 //! never changed.
 
 use super::{Key, text};
-use crate::base::values::{has_invisible, with_invisibility};
+use crate::base::values::{has_invisible, mark_invisible_chars};
 use alloc::format;
 use alloc::string::String;
 
@@ -70,11 +70,11 @@ impl Key {
     /// The reason why this may not be the intended lock, if there is one.
     pub fn doubt(&self) -> Option<NameLint> {
         let path = self.path_text()?;
-        if path.contains(is_stray) {
+        if path.contains(is_refused_invisible) {
             Some(NameLint::Control)
         } else if path.trim().len() != path.len() {
             Some(NameLint::Space)
-        } else if let Some(doubt) = doubt_about_pairs(&path) {
+        } else if let Some(doubt) = lint_unbraced_pairs(&path) {
             Some(doubt)
         } else if has_invisible(&path) {
             Some(NameLint::Invisible)
@@ -82,7 +82,7 @@ impl Key {
             Some(NameLint::Escape)
         } else if path.contains('*') {
             Some(NameLint::Wildcard)
-        } else if path.contains(is_joined) {
+        } else if path.contains(is_combining) {
             Some(NameLint::Decomposed)
         } else if path.starts_with('/') || path.ends_with('/') || path.contains("//") {
             Some(NameLint::Slash)
@@ -102,7 +102,7 @@ impl Key {
             true => letter.escape_unicode().collect(),
             false => String::from(letter),
         };
-        with_invisibility(&text).map(visible).collect()
+        mark_invisible_chars(&text).map(visible).collect()
     }
 }
 
@@ -117,11 +117,11 @@ fn has_escape(path: &str) -> bool {
 }
 
 /// Whether a path would be pairs in braces. A path such as `logs/day=7` is meant as it is.
-fn doubt_about_pairs(path: &str) -> Option<NameLint> {
+fn lint_unbraced_pairs(path: &str) -> Option<NameLint> {
     let (first_name, _) = path.split_once('=')?;
     let in_braces = format!("{{{path}}}");
     text::parse(&in_braces).ok()?;
-    match text::is_exact(&in_braces) {
+    match text::is_exact_form(&in_braces) {
         true => Some(NameLint::Pairs),
         false => (!first_name.contains('/')).then_some(NameLint::PlainPairs),
     }
@@ -130,7 +130,7 @@ fn doubt_about_pairs(path: &str) -> Option<NameLint> {
 /// Whether this is one of the invisible characters that the command line refuses in a name. A file
 /// that an editor saved with a byte order mark begins with one of these. Released versions accept all
 /// others, so those only earn a warning.
-fn is_stray(letter: char) -> bool {
+fn is_refused_invisible(letter: char) -> bool {
     matches!(
         letter,
         '\u{ad}' | '\u{200b}' | '\u{200e}' | '\u{200f}' | '\u{2060}' | '\u{feff}'
@@ -140,6 +140,6 @@ fn is_stray(letter: char) -> bool {
 
 /// Whether Unicode can combine this character with the one before it: an accent, a Japanese voicing
 /// mark, or a vowel or final consonant of a Korean syllable.
-const fn is_joined(letter: char) -> bool {
+const fn is_combining(letter: char) -> bool {
     matches!(letter, '\u{300}'..='\u{36f}' | '\u{3099}' | '\u{309a}' | '\u{1160}'..='\u{11ff}')
 }

@@ -22,7 +22,7 @@ const PLACEHOLDER: &str = "LOCKS";
 /// # Errors
 ///
 /// Fails if the pattern names no lock, or has a `*` in another place.
-pub fn locks_named(text: &str) -> Result<Locks, KeyError> {
+pub fn parse_pattern(text: &str) -> Result<Locks, KeyError> {
     if text == "*" {
         return Ok(Locks::All);
     }
@@ -37,7 +37,7 @@ pub fn locks_named(text: &str) -> Result<Locks, KeyError> {
         let path = Key::from_text(quoted)?.path().unwrap_or_default();
         return Ok(Locks::Under(path_prefix(&path).into()));
     }
-    if let Some(pairs) = before_star(text) {
+    if let Some(pairs) = pairs_before_star(text) {
         return Ok(Locks::With(Key::from_pair_list(pairs)?.as_bytes().into()));
     }
     if text.starts_with(['{', '"']) {
@@ -55,9 +55,9 @@ pub fn locks_named(text: &str) -> Result<Locks, KeyError> {
 }
 
 /// Why a valid pattern probably matches none of the locks that its author meant.
-pub fn locks_doubt(text: &str) -> Option<&'static str> {
+pub fn lint_pattern(text: &str) -> Option<&'static str> {
     if text.starts_with('{') {
-        return pairs_doubt(text);
+        return lint_pairs_pattern(text);
     }
     if text.starts_with('"') {
         let doubt = "this permission is for one name that ends with *: for all names that begin so, leave out the quotes";
@@ -91,8 +91,8 @@ pub fn locks_doubt(text: &str) -> Option<&'static str> {
     })
 }
 
-fn pairs_doubt(text: &str) -> Option<&'static str> {
-    let before_star = before_star(text);
+fn lint_pairs_pattern(text: &str) -> Option<&'static str> {
+    let before_star = pairs_before_star(text);
     let pairs = Key::from_pair_list(before_star.unwrap_or(text))
         .ok()?
         .pairs();
@@ -108,14 +108,14 @@ fn pairs_doubt(text: &str) -> Option<&'static str> {
 }
 
 /// The pairs of `{PAIRS, *}`.
-fn before_star(text: &str) -> Option<&str> {
+fn pairs_before_star(text: &str) -> Option<&str> {
     let inside = text.strip_prefix('{')?.trim_end().strip_suffix('}')?;
     let pairs = inside.trim_end().strip_suffix('*')?;
     pairs.trim_end().strip_suffix(',')
 }
 
-/// Writes the text that [`locks_named`] parses.
-pub fn locks_text(locks: &Locks) -> String {
+/// Writes the text that [`parse_pattern`] parses.
+pub fn format_pattern(locks: &Locks) -> String {
     let key = |bytes: &[u8]| Key::parse(Bytes::copy_from_slice(bytes)).ok();
     // Bytes that are not a key cannot come from a parsed rule, and match no lock.
     let odd = |bytes| String::from_utf8_lossy(bytes).into_owned();
@@ -124,7 +124,7 @@ pub fn locks_text(locks: &Locks) -> String {
         Locks::Under(beginning) => {
             // With an end mark this is the canonical form of a path.
             let path = key(&[beginning, &[0][..]].concat()).and_then(|key| key.path());
-            path.map_or_else(|| odd(beginning), |path| path_text(&path)) + "*"
+            path.map_or_else(|| odd(beginning), |path| format_path(&path)) + "*"
         }
         Locks::With(pairs) => {
             let text = key(pairs).map_or_else(|| odd(pairs), |key| key.to_string());
@@ -134,7 +134,7 @@ pub fn locks_text(locks: &Locks) -> String {
             || odd(one),
             |key| {
                 key.path()
-                    .map_or_else(|| key.to_string(), |path| path_text(&path))
+                    .map_or_else(|| key.to_string(), |path| format_path(&path))
             },
         ),
     }
@@ -142,7 +142,7 @@ pub fn locks_text(locks: &Locks) -> String {
 
 /// A path in a pattern. It is in quotes if it would mean something else without them, or could
 /// disturb a terminal.
-fn path_text(path: &str) -> String {
+fn format_path(path: &str) -> String {
     let needs_quotes = path.starts_with(['{', '"'])
         || path.contains(|letter: char| letter == '*' || letter.is_control())
         || path.trim() != path
@@ -157,8 +157,10 @@ impl Key {
     /// Whether this lock has a reserved name that is not for a user whose rights have this `reach`.
     /// Such names are for admins, and for users with a rule that names them.
     pub fn is_private_for(&self, user: &str, rights: &Rights, reach: &PermittedLocks<'_>) -> bool {
-        private_names(&self.0).any(|name| !reach.names(&self.0, name))
-            && !rights.reach(user, Verb::Admin, None).has_all()
+        private_names(&self.0).any(|name| !reach.has_rule_naming_pair(&self.0, name))
+            && !rights
+                .permitted_locks(user, Verb::Admin, None)
+                .contains_all()
     }
 
     /// The narrowest pattern with which a user can take this lock, and keep what it gets.
@@ -177,15 +179,17 @@ impl Key {
         let mut named: Vec<&[u8]> = private_names(&self.0).collect();
         named.push(QUEUE_NAME.as_bytes());
         let is_needed = |pair: &RawPair<'_>| named.contains(&pair.name);
-        let needed = RawPair::all(&self.0).filter(is_needed).map(RawPair::size);
+        let needed = RawPair::parse_all(&self.0)
+            .filter(is_needed)
+            .map(RawPair::encoded_len);
         let mut room = LOCK_PATTERN_BYTES_MAX.saturating_sub(needed.sum());
         let mut pairs = Vec::new();
-        for pair in RawPair::all(&self.0) {
+        for pair in RawPair::parse_all(&self.0) {
             if is_needed(&pair) {
-                pair.write(&mut pairs);
-            } else if !is_of_queue && pair.size() <= room {
-                room -= pair.size();
-                pair.write(&mut pairs);
+                pair.encode(&mut pairs);
+            } else if !is_of_queue && pair.encoded_len() <= room {
+                room -= pair.encoded_len();
+                pair.encode(&mut pairs);
             }
         }
         match pairs.is_empty() {
@@ -200,22 +204,25 @@ mod tests {
     use super::*;
     use proptest::prelude::*;
 
-    fn has(pattern: &str, lock: &str) -> bool {
+    fn pattern_matches(pattern: &str, lock: &str) -> bool {
         let bytes = Key::from_text(lock).unwrap().bytes().clone();
-        locks_named(pattern).unwrap().has(&bytes)
+        parse_pattern(pattern).unwrap().contains(&bytes)
     }
 
     #[test]
     fn a_star_after_pairs_means_any_further_pairs() {
         let pattern = "{_queue=\"a\", *}";
-        assert!(has(pattern, "{_queue=\"a\"}") && has(pattern, "{A=1u8, _queue=\"a\", b=1u8}"));
-        assert!(!has(pattern, "{_queue=\"ab\"}") && !has(pattern, "a"));
+        assert!(
+            pattern_matches(pattern, "{_queue=\"a\"}")
+                && pattern_matches(pattern, "{A=1u8, _queue=\"a\", b=1u8}")
+        );
+        assert!(!pattern_matches(pattern, "{_queue=\"ab\"}") && !pattern_matches(pattern, "a"));
         assert_eq!(
-            locks_text(&locks_named("{ _queue = \"a\" ,* }").unwrap()),
+            format_pattern(&parse_pattern("{ _queue = \"a\" ,* }").unwrap()),
             pattern
         );
-        assert!(!has("{b=1u8, *}", "{_queue=\"a\", b=1u8}"));
-        assert!(!has("{a=\", *\"}", "{a=\", *\", b=1u8}"));
+        assert!(!pattern_matches("{b=1u8, *}", "{_queue=\"a\", b=1u8}"));
+        assert!(!pattern_matches("{a=\", *\"}", "{a=\", *\", b=1u8}"));
     }
 
     #[test]
@@ -238,7 +245,7 @@ mod tests {
             r"a\u200b/*",
         ] {
             assert!(
-                locks_named(slip).is_ok() && locks_doubt(slip).is_some(),
+                parse_pattern(slip).is_ok() && lint_pattern(slip).is_some(),
                 "{slip}"
             );
         }
@@ -254,7 +261,7 @@ mod tests {
             "{_queue=mails, *}",
         ] {
             assert!(
-                locks_named(meant).is_ok() && locks_doubt(meant).is_none(),
+                parse_pattern(meant).is_ok() && lint_pattern(meant).is_none(),
                 "{meant}"
             );
         }
@@ -262,14 +269,16 @@ mod tests {
 
     #[test]
     fn a_star_at_the_end_means_the_rest_of_a_path() {
-        assert!(has("deploy/*", "deploy/prod") && has("deploy/*", "deploy/a/b"));
-        assert!(!has("deploy/*", "deploy") && !has("deploy/*", "deployed"));
-        assert!(has("deploy", "deploy") && !has("deploy", "deploy/prod"));
-        assert!(has("*", "{env=\"prod\"}") && !has("e*", "{env=\"prod\"}"));
-        assert!(has("{ env = \"prod\" }", "{env=\"prod\"}"));
-        assert!(has("\"a*\"", "a*") && !has("\"a*\"", "ab"));
+        assert!(
+            pattern_matches("deploy/*", "deploy/prod") && pattern_matches("deploy/*", "deploy/a/b")
+        );
+        assert!(!pattern_matches("deploy/*", "deploy") && !pattern_matches("deploy/*", "deployed"));
+        assert!(pattern_matches("deploy", "deploy") && !pattern_matches("deploy", "deploy/prod"));
+        assert!(pattern_matches("*", "{env=\"prod\"}") && !pattern_matches("e*", "{env=\"prod\"}"));
+        assert!(pattern_matches("{ env = \"prod\" }", "{env=\"prod\"}"));
+        assert!(pattern_matches("\"a*\"", "a*") && !pattern_matches("\"a*\"", "ab"));
         for bad in ["", "a*b", "a**", "{", "{env=*}", "LOCKS"] {
-            assert!(locks_named(bad).is_err(), "{bad}");
+            assert!(parse_pattern(bad).is_err(), "{bad}");
         }
     }
 
@@ -280,9 +289,9 @@ mod tests {
                 true => Locks::One(Key::from_path(&path).unwrap().as_bytes().into()),
                 false => Locks::Under(path_prefix(&path).into()),
             };
-            let text = locks_text(&locks);
+            let text = format_pattern(&locks);
             prop_assert!(!text.contains(char::is_control));
-            prop_assert_eq!(locks_named(text.trim()), Ok(locks));
+            prop_assert_eq!(parse_pattern(text.trim()), Ok(locks));
         }
     }
 }

@@ -1,6 +1,6 @@
 //! The plain form of pairs, and of selectors.
 
-use super::{Key, NameLint, is_exact};
+use super::{Key, NameLint, is_exact_form};
 use crate::protocol::limit_group::Group;
 use crate::protocol::selector::Selector;
 use crate::protocol::session_name;
@@ -25,7 +25,7 @@ fn plain_pairs_mean_their_exact_form() {
         (r#"{"a\n" : "\ud83d\ude00\/"}"#, r#"{"a\u{a}"="😀/"}"#),
     ] {
         assert_eq!(Key::from_pair_list(plain).unwrap().to_string(), exact);
-        assert!(is_exact(exact) && !is_exact(plain), "{plain}");
+        assert!(is_exact_form(exact) && !is_exact_form(plain), "{plain}");
     }
     for plain in [
         "repo user,kind=ci",
@@ -56,7 +56,7 @@ fn json_may_give_a_value_its_type() {
         ),
     ] {
         assert_eq!(Key::from_pair_list(json).unwrap().to_string(), exact);
-        assert!(!is_exact(json), "{json}");
+        assert!(!is_exact_form(json), "{json}");
     }
     let group = Group::from_text(r#"{"a": {"Type": 1024}, "b": {"Type": 1024, "Data": null}}"#);
     assert_eq!(group.unwrap().to_string(), "a, b");
@@ -171,9 +171,9 @@ fn names_and_identifiers_of_earlier_versions_keep_their_meaning() {
         r#"{"app":"web"}"#,
         r#"{app="web",}"#,
     ] {
-        assert_eq!(session_name::canonical(&Bytes::from(text)), text);
+        assert_eq!(session_name::canonicalize(&Bytes::from(text)), text);
         assert_eq!(
-            session_name::pairs(text.as_bytes()),
+            session_name::parse_pairs(text.as_bytes()),
             Some(Key::from_text(r#"{app="web"}"#))
         );
     }
@@ -186,7 +186,7 @@ proptest! {
             prop_assert_eq!(Selector::parse_exact(&selector.to_string()), Ok(selector));
         }
         if let Ok(key) = Key::from_pair_list(&text) {
-            prop_assert!(is_exact(&key.to_string()));
+            prop_assert!(is_exact_form(&key.to_string()));
             let in_braces = format!("{{{text}}}");
             prop_assert!(Selector::parse(&in_braces).unwrap().matches(key.as_bytes()));
         }

@@ -63,13 +63,13 @@ impl KeyKind {
         let mut kind = Self::Plain;
         // In the order of names, no pair after one of the first three changes the kind.
         for tail in reserved_tails(key) {
-            if begins_with(tail, LIMIT_NAME) {
+            if is_first_pair_named(tail, LIMIT_NAME) {
                 return Self::Counter;
-            } else if begins_with(tail, LIMITS_NAME) {
+            } else if is_first_pair_named(tail, LIMITS_NAME) {
                 return Self::Limited;
-            } else if begins_with(tail, TAKE_NAME) {
+            } else if is_first_pair_named(tail, TAKE_NAME) {
                 return Self::Workers;
-            } else if begins_with(tail, QUEUE_NAME) {
+            } else if is_first_pair_named(tail, QUEUE_NAME) {
                 kind = Self::Channel;
             }
         }
@@ -84,28 +84,28 @@ impl KeyKind {
 
 /// Whether a pair with this name must be the only one of its key: a path, or a pair that is locked
 /// by itself.
-pub(crate) fn stands_alone(name: &[u8]) -> bool {
+pub(crate) fn is_standalone_name(name: &[u8]) -> bool {
     name == PATH_NAME.as_bytes() || name.starts_with(PAIR_PREFIX.as_bytes())
 }
 
 /// Whether the first pair of these bytes has this name. `00 ff` would be a zero within a longer name.
 #[inline]
-fn begins_with(pairs: &[u8], name: &str) -> bool {
+fn is_first_pair_named(pairs: &[u8], name: &str) -> bool {
     matches!(pairs.strip_prefix(name.as_bytes()), Some([0, ..=0xfe, ..]))
 }
 
 /// Whether the pair of a key stands alone.
-fn is_alone(key: &[u8]) -> bool {
-    begins_with(key, PATH_NAME) || key.starts_with(PAIR_PREFIX.as_bytes())
+fn is_standalone_key(key: &[u8]) -> bool {
+    is_first_pair_named(key, PATH_NAME) || key.starts_with(PAIR_PREFIX.as_bytes())
 }
 
 /// The rest of a key from each of its reserved pairs on. A pair is parsed only to get past it.
 #[inline]
 fn reserved_tails(key: &[u8]) -> impl Iterator<Item = &[u8]> {
-    let (mut rest, mut is_first) = (if is_alone(key) { &[] } else { key }, true);
+    let (mut rest, mut is_first) = (if is_standalone_key(key) { &[] } else { key }, true);
     let tails = core::iter::from_fn(move || {
         if !core::mem::take(&mut is_first) {
-            RawPair::take(&mut rest)?;
+            RawPair::take_first(&mut rest)?;
         }
         // Names are sorted, so that none with `_` follows one with a small letter.
         (*rest.first()? <= b'_').then_some(rest)
@@ -113,15 +113,13 @@ fn reserved_tails(key: &[u8]) -> impl Iterator<Item = &[u8]> {
     tails.filter(|tail| tail.starts_with(b"_"))
 }
 
-/// The reserved pairs of a key.
-fn reserved_in(key: &[u8]) -> impl Iterator<Item = RawPair<'_>> {
-    reserved_tails(key).filter_map(|mut tail| RawPair::take(&mut tail))
+fn reserved_pairs(key: &[u8]) -> impl Iterator<Item = RawPair<'_>> {
+    reserved_tails(key).filter_map(|mut tail| RawPair::take_first(&mut tail))
 }
 
-/// The reserved pair with this name.
 #[inline]
-fn reserved<'a>(key: &'a [u8], name: &str) -> Option<RawPair<'a>> {
-    RawPair::take(&mut reserved_tails(key).find(|tail| begins_with(tail, name))?)
+fn find_reserved_pair<'a>(key: &'a [u8], name: &str) -> Option<RawPair<'a>> {
+    RawPair::take_first(&mut reserved_tails(key).find(|tail| is_first_pair_named(tail, name))?)
 }
 
 /// Whether a key has reserved pairs. Servers and native clients of the first release cannot read it.
@@ -132,24 +130,24 @@ pub(crate) fn is_reserved(key: &[u8]) -> bool {
 /// Whether a key is that of a limit's counter.
 pub(crate) fn is_counter(key: &[u8]) -> bool {
     let first = reserved_tails(key).find(|tail| *tail >= LIMIT_NAME.as_bytes());
-    first.is_some_and(|tail| begins_with(tail, LIMIT_NAME))
+    first.is_some_and(|tail| is_first_pair_named(tail, LIMIT_NAME))
 }
 
-fn is_servers(pair: &RawPair<'_>) -> bool {
+fn is_server_defined(pair: &RawPair<'_>) -> bool {
     let mut names = SERVERS_NAMES.iter();
     names.any(|name| name.as_bytes() == pair.name)
 }
 
 /// The names of the reserved pairs of a key to which servers give no meaning.
 pub(crate) fn private_names(key: &[u8]) -> impl Iterator<Item = &[u8]> {
-    let private = reserved_in(key).filter(|pair| !is_servers(pair));
+    let private = reserved_pairs(key).filter(|pair| !is_server_defined(pair));
     private.map(|pair| pair.name)
 }
 
 /// The text of the reserved pair with this name. Empty if there is none.
 #[inline]
-pub(crate) fn text_in<'a>(key: &'a [u8], name: &str) -> &'a str {
-    reserved(key, name).map_or("", RawPair::as_text)
+pub(crate) fn reserved_text<'a>(key: &'a [u8], name: &str) -> &'a str {
+    find_reserved_pair(key, name).map_or("", RawPair::as_text)
 }
 
 /// Checks the name of a limit, an override or a work queue. It fits a URL and a metric's label as
@@ -172,7 +170,7 @@ impl Key {
     ///
     /// Fails if the text is not a list of pairs.
     pub fn from_pair_list(text: &str) -> Result<Self, KeyError> {
-        Self::from_owned(&text::pair_list(text, None)?)
+        Self::from_owned_pairs(&text::parse_pair_list(text, None)?)
     }
 
     /// The key of a claim for `permits` permits of each limit that applies to these pairs.
@@ -181,7 +179,7 @@ impl Key {
     ///
     /// Fails if this key is a path.
     pub fn limited(&self, permits: u32) -> Result<Self, KeyError> {
-        self.with(LIMITS_NAME, Value::U32(permits))
+        self.with_pair(LIMITS_NAME, Value::U32(permits))
     }
 
     /// The key of a channel of a work queue. Without pairs it also stands for the queue itself.
@@ -193,7 +191,7 @@ impl Key {
         check_name(queue).map_err(KeyError::Name)?;
         let name = Value::String(queue.into());
         match pairs {
-            Some(pairs) => pairs.with(QUEUE_NAME, name),
+            Some(pairs) => pairs.with_pair(QUEUE_NAME, name),
             None => Self::from_pairs(&[(QUEUE_NAME, name)]),
         }
     }
@@ -205,60 +203,64 @@ impl Key {
 
     /// The name of the work queue that the lock belongs to. Empty if there is none.
     pub fn queue(&self) -> &str {
-        text_in(&self.0, QUEUE_NAME)
+        reserved_text(&self.0, QUEUE_NAME)
     }
 
     /// The key without the pairs that servers add, such as `_queue`. `None` if it has no others.
     pub fn own_pairs(&self) -> Option<Self> {
-        Self::of_raw(RawPair::all(&self.0).filter(|pair| !is_servers(pair)))
+        Self::from_raw_pairs(RawPair::parse_all(&self.0).filter(|pair| !is_server_defined(pair)))
     }
 
     /// The key with one more pair.
-    pub(crate) fn with(&self, name: &str, value: Value) -> Result<Self, KeyError> {
+    pub(crate) fn with_pair(&self, name: &str, value: Value) -> Result<Self, KeyError> {
         if self.path_text().is_some() {
             return Err(KeyError::NoPairs);
         }
         let mut pairs = self.pairs();
         pairs.push((name.into(), value));
-        Self::from_owned(&pairs)
+        Self::from_owned_pairs(&pairs)
     }
 
     /// The key without the pair of this name. `None` if it has no other.
-    pub(crate) fn without(&self, name: &str) -> Option<Self> {
-        Self::of_raw(RawPair::all(&self.0).filter(|pair| pair.name != name.as_bytes()))
+    pub(crate) fn without_pair(&self, name: &str) -> Option<Self> {
+        Self::from_raw_pairs(
+            RawPair::parse_all(&self.0).filter(|pair| pair.name != name.as_bytes()),
+        )
     }
 
     /// The value of the reserved pair with this name.
-    pub(crate) fn value(&self, name: &str) -> Option<Value> {
-        reserved(&self.0, name).map(RawPair::decode)
+    pub(crate) fn reserved_value(&self, name: &str) -> Option<Value> {
+        find_reserved_pair(&self.0, name).map(RawPair::decode)
     }
 
-    pub(crate) fn from_owned(pairs: &[(String, Value)]) -> Result<Self, KeyError> {
+    pub(crate) fn from_owned_pairs(pairs: &[(String, Value)]) -> Result<Self, KeyError> {
         let borrowed = pairs.iter().map(|(name, value)| (&**name, value.clone()));
         Self::from_pairs(&borrowed.collect::<Vec<_>>())
     }
 
     /// The key with these valid pairs, which are ordered by name. `None` if there are none.
-    pub(crate) fn of_raw<'a>(pairs: impl Iterator<Item = RawPair<'a>> + Clone) -> Option<Self> {
-        let mut bytes = Vec::with_capacity(pairs.clone().map(RawPair::size).sum());
-        pairs.for_each(|pair| pair.write(&mut bytes));
+    pub(crate) fn from_raw_pairs<'a>(
+        pairs: impl Iterator<Item = RawPair<'a>> + Clone,
+    ) -> Option<Self> {
+        let mut bytes = Vec::with_capacity(pairs.clone().map(RawPair::encoded_len).sum());
+        pairs.for_each(|pair| pair.encode(&mut bytes));
         (!bytes.is_empty()).then(|| Self(bytes.into()))
     }
 
     /// The key of a counter: these valid pairs in the order of their names, and the limit's name.
-    pub(crate) fn counter<'a>(
+    pub(crate) fn for_counter<'a>(
         limit: &'a str,
         pairs: impl Iterator<Item = RawPair<'a>> + Clone,
     ) -> Self {
-        let name = RawPair::text(LIMIT_NAME, limit.as_bytes());
-        let size: usize = pairs.clone().map(RawPair::size).sum();
-        let (mut bytes, mut name) = (Vec::with_capacity(size + name.size()), Some(name));
+        let name = RawPair::from_text(LIMIT_NAME, limit.as_bytes());
+        let size: usize = pairs.clone().map(RawPair::encoded_len).sum();
+        let (mut bytes, mut name) = (Vec::with_capacity(size + name.encoded_len()), Some(name));
         for pair in pairs {
             let before = name.take_if(|name| name.name < pair.name);
-            before.into_iter().for_each(|name| name.write(&mut bytes));
-            pair.write(&mut bytes);
+            before.into_iter().for_each(|name| name.encode(&mut bytes));
+            pair.encode(&mut bytes);
         }
-        name.into_iter().for_each(|name| name.write(&mut bytes));
+        name.into_iter().for_each(|name| name.encode(&mut bytes));
         Self(bytes.into())
     }
 
@@ -268,12 +270,17 @@ impl Key {
         if self.0.len() > PAIRS_BYTES_MAX {
             return Err("the pairs can have at most 1 KiB");
         }
-        if is_alone(&self.0) {
+        if is_standalone_key(&self.0) {
             return Err("pairs such as repo=web are needed, not a path");
         }
-        let is_allowed = |tail| begins_with(tail, QUEUE_NAME) || begins_with(tail, own);
+        let is_allowed =
+            |tail| is_first_pair_named(tail, QUEUE_NAME) || is_first_pair_named(tail, own);
         let mut others = reserved_tails(&self.0).filter(|tail| !is_allowed(*tail));
-        if others.any(|tail| SERVERS_NAMES.iter().any(|name| begins_with(tail, name))) {
+        if others.any(|tail| {
+            SERVERS_NAMES
+                .iter()
+                .any(|name| is_first_pair_named(tail, name))
+        }) {
             return Err(
                 "only servers use the names _item, _limit, _limits, _selector, _take and _tolerates",
             );
@@ -291,7 +298,7 @@ impl Key {
 impl Key {
     /// The number of permits that a claim for limits takes of each counter.
     pub(crate) fn permits(&self) -> Option<u32> {
-        let Value::U32(permits) = self.value(LIMITS_NAME)? else {
+        let Value::U32(permits) = self.reserved_value(LIMITS_NAME)? else {
             return None;
         };
         (1..=PERMITS_MAX).contains(&permits).then_some(permits)

@@ -97,7 +97,7 @@ fn compare(a: &Pairs, b: &Pairs) -> Ordering {
 }
 
 proptest! {
-    #![proptest_config(crate::base::test_cases::cases(1024))]
+    #![proptest_config(crate::base::test_cases::config_with_cases(1024))]
 
     #[test]
     fn a_key_gives_its_pairs_back(pairs in pairs()) {

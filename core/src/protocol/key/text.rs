@@ -7,8 +7,8 @@
 //! that people type: `env=prod`, `env='prod'`, a comma at the end, and JSON. A word that is a value
 //! of the exact form, such as `5u8` or `0xff`, has that meaning in both.
 
-use super::json::{is_decimal, rule_check};
-use super::{Key, KeyError, Value, tag_of};
+use super::json::{is_decimal, rule_check_reader};
+use super::{Key, KeyError, Value, type_tag};
 use crate::base::values::has_invisible;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -16,11 +16,11 @@ use core::fmt;
 use core::fmt::Write;
 
 /// Writes the text that [`parse`] parses.
-pub(super) fn write(key: &Key, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+pub(super) fn write_key(key: &Key, f: &mut fmt::Formatter<'_>) -> fmt::Result {
     if let Some(path) = key.path_text() {
         let odd = path.starts_with(['{', '"']) || path.contains(char::is_control);
         return if odd {
-            quote(&path, f)
+            write_quoted(&path, f)
         } else {
             f.write_str(&path)
         };
@@ -44,7 +44,7 @@ pub(crate) fn write_pairs(
         if name.chars().all(is_bare) {
             f.write_str(name)?;
         } else {
-            quote(name, f)?;
+            write_quoted(name, f)?;
         }
         if Some(value) != bare {
             f.write_str("=")?;
@@ -66,7 +66,7 @@ pub(crate) fn write_value(value: &Value, f: &mut fmt::Formatter<'_>) -> fmt::Res
         Value::I64(number) => write!(f, "{number}i64"),
         Value::F32(number) => write!(f, "{number:?}f32"),
         Value::F64(number) => write!(f, "{number:?}f64"),
-        Value::String(text) => quote(text, f),
+        Value::String(text) => write_quoted(text, f),
         Value::Bytes(bytes) => {
             f.write_str("0x")?;
             bytes.iter().try_for_each(|byte| write!(f, "{byte:02x}"))
@@ -79,11 +79,11 @@ pub(crate) struct Quoted<'a>(pub(crate) &'a str);
 
 impl fmt::Display for Quoted<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        quote(self.0, f)
+        write_quoted(self.0, f)
     }
 }
 
-fn quote(text: &str, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+fn write_quoted(text: &str, f: &mut fmt::Formatter<'_>) -> fmt::Result {
     f.write_char('"')?;
     for letter in text.chars() {
         match letter {
@@ -99,33 +99,33 @@ const fn is_bare(letter: char) -> bool {
     letter.is_ascii_alphanumeric() || matches!(letter, '_' | '-' | '.' | '/' | ':')
 }
 
-/// Parses the text that [`write`] writes. Spaces around names, values and commas are ignored.
+/// Parses the text that [`write_key`] writes. Spaces around names, values and commas are ignored.
 pub(super) fn parse(text: &str) -> Result<Key, KeyError> {
-    let mut reader = KeyTextReader::typed(text);
+    let mut reader = KeyTextReader::lenient(text);
     if text.starts_with('"') {
-        let path = reader.quoted()?;
-        reader.end()?;
+        let path = reader.read_quoted()?;
+        reader.expect_end()?;
         return Key::from_path(&path);
     }
     if !text.starts_with('{') {
         return Key::from_path(text);
     }
-    Key::from_owned(&pair_list(text, None)?)
+    Key::from_owned_pairs(&parse_pair_list(text, None)?)
 }
 
 /// Parses pairs, with or without braces. With `bare`, a name may stand alone and has that value.
-pub(crate) fn pair_list(
+pub(crate) fn parse_pair_list(
     text: &str,
     bare: Option<&Value>,
 ) -> Result<Vec<(String, Value)>, KeyError> {
-    let mut reader = rule_check(text).unwrap_or_else(|| KeyTextReader::typed(text));
-    reader.pairs(bare)
+    let mut reader = rule_check_reader(text).unwrap_or_else(|| KeyTextReader::lenient(text));
+    reader.read_pairs(bare)
 }
 
 /// Whether a text is pairs in the exact form, with or without braces.
-pub(crate) fn is_exact(text: &str) -> bool {
+pub(crate) fn is_exact_form(text: &str) -> bool {
     let mut reader = KeyTextReader::new(text);
-    reader.pairs(None).is_ok() && !reader.has_plain_form
+    reader.read_pairs(None).is_ok() && !reader.has_plain_form
 }
 
 /// Reads names and values from a text.
@@ -151,25 +151,25 @@ impl<'a> KeyTextReader<'a> {
     }
 
     /// A reader for text that a person typed or pasted.
-    pub(crate) const fn typed(text: &'a str) -> Self {
+    pub(crate) const fn lenient(text: &'a str) -> Self {
         Self {
             reads_json_escapes: true,
             ..Self::new(text)
         }
     }
 
-    fn pairs(&mut self, bare: Option<&Value>) -> Result<Vec<(String, Value)>, KeyError> {
-        self.skip("\u{feff}");
-        self.spaces();
-        let has_braces = self.skip("{");
+    fn read_pairs(&mut self, bare: Option<&Value>) -> Result<Vec<(String, Value)>, KeyError> {
+        self.skip_if_next("\u{feff}");
+        self.skip_spaces();
+        let has_braces = self.skip_if_next("{");
         let is_at_end = |reader: &mut Self| {
-            reader.spaces();
-            has_braces && reader.skip("}") || !has_braces && reader.rest().is_empty()
+            reader.skip_spaces();
+            has_braces && reader.skip_if_next("}") || !has_braces && reader.rest().is_empty()
         };
         let mut pairs = Vec::new();
         loop {
-            self.spaces();
-            let (name, value) = self.pair(bare)?;
+            self.skip_spaces();
+            let (name, value) = self.read_pair(bare)?;
             let is_name_alone = Some(&value) == bare;
             pairs.push((name, value));
             if is_at_end(self) {
@@ -177,61 +177,61 @@ impl<'a> KeyTextReader<'a> {
             }
             // After a value a space is no separator: `title=my job` would silently be two pairs.
             if !is_name_alone || self.rest().starts_with(',') {
-                self.take(',', "a comma; put a value with spaces in double quotes")?;
+                self.expect_char(',', "a comma; put a value with spaces in double quotes")?;
             }
             if is_at_end(self) {
                 self.has_plain_form = true;
                 break;
             }
         }
-        self.end()?;
+        self.expect_end()?;
         Ok(pairs)
     }
 
-    fn pair(&mut self, bare: Option<&Value>) -> Result<(String, Value), KeyError> {
-        let (name, value) = if let Some(name) = self.json_name() {
+    fn read_pair(&mut self, bare: Option<&Value>) -> Result<(String, Value), KeyError> {
+        let (name, value) = if let Some(name) = self.read_json_name() {
             self.has_plain_form = true;
-            (name, self.json_value()?)
+            (name, self.read_json_value()?)
         } else {
-            let name = self.name()?;
-            self.spaces();
-            let value = self.skip("=").then(|| {
-                self.spaces();
-                self.value_or_wildcard(bare.is_some())
+            let name = self.read_name()?;
+            self.skip_spaces();
+            let value = self.skip_if_next("=").then(|| {
+                self.skip_spaces();
+                self.read_value_or_wildcard(bare.is_some())
             });
             (name, value.transpose()?.flatten())
         };
         match (value, bare) {
             (Some(value), _) if Some(&value) == bare => {
-                Err(self.wrong("a value that is not an empty byte string"))
+                Err(self.syntax_error("a value that is not an empty byte string"))
             }
             (Some(value), _) => Ok((name, value)),
             (None, Some(bare)) => Ok((name, bare.clone())),
-            (None, None) => Err(self.wrong("= and a value, as in repo=web")),
+            (None, None) => Err(self.syntax_error("= and a value, as in repo=web")),
         }
     }
 
     /// Takes the value of a pair. `None` is the word `any`, which stands for every value in a group,
     /// as in a selector. Elsewhere it is refused: as text it would look like the wildcard.
-    fn value_or_wildcard(&mut self, is_group: bool) -> Result<Option<Value>, KeyError> {
+    fn read_value_or_wildcard(&mut self, is_group: bool) -> Result<Option<Value>, KeyError> {
         let word = self.rest().split(ends_value).next().unwrap_or_default();
         if !word.eq_ignore_ascii_case("any") {
-            return self.any_value().map(Some);
+            return self.read_any_value().map(Some);
         }
         if !is_group {
-            return Err(self.wrong(
+            return Err(self.syntax_error(
                 r#""any" in double quotes: without them it means every value, and only in selectors and groups"#,
             ));
         }
-        self.skip(word);
+        self.skip_if_next(word);
         Ok(None)
     }
 
-    fn name(&mut self) -> Result<String, KeyError> {
+    fn read_name(&mut self) -> Result<String, KeyError> {
         if self.rest().starts_with('"') {
-            return self.quoted();
+            return self.read_quoted();
         }
-        let name = self.word(
+        let name = self.read_word(
             |letter| is_bare(letter) || letter.is_alphanumeric(),
             "a name",
         )?;
@@ -240,14 +240,18 @@ impl<'a> KeyTextReader<'a> {
     }
 
     /// Takes the next character.
-    pub(super) fn letter(&mut self, expected: &'static str) -> Result<char, KeyError> {
-        let letter = self.rest().chars().next().ok_or(self.wrong(expected))?;
+    pub(super) fn read_char(&mut self, expected: &'static str) -> Result<char, KeyError> {
+        let letter = self
+            .rest()
+            .chars()
+            .next()
+            .ok_or(self.syntax_error(expected))?;
         self.at += letter.len_utf8();
         Ok(letter)
     }
 
     /// The offset of the next character.
-    pub(crate) const fn at(&self) -> usize {
+    pub(crate) const fn offset(&self) -> usize {
         self.at
     }
 
@@ -256,28 +260,32 @@ impl<'a> KeyTextReader<'a> {
         self.text.get(self.at..).unwrap_or_default()
     }
 
-    pub(super) const fn wrong(&self, expected: &'static str) -> KeyError {
+    pub(super) const fn syntax_error(&self, expected: &'static str) -> KeyError {
         KeyError::Text {
             offset: self.at,
             expected,
         }
     }
 
-    pub(crate) fn spaces(&mut self) {
+    pub(crate) fn skip_spaces(&mut self) {
         let rest = self.rest();
         self.at += rest.len() - rest.trim_start().len();
     }
 
-    pub(super) fn take(&mut self, letter: char, expected: &'static str) -> Result<(), KeyError> {
+    pub(super) fn expect_char(
+        &mut self,
+        letter: char,
+        expected: &'static str,
+    ) -> Result<(), KeyError> {
         if !self.rest().starts_with(letter) {
-            return Err(self.wrong(expected));
+            return Err(self.syntax_error(expected));
         }
         self.at += letter.len_utf8();
         Ok(())
     }
 
     /// Takes `what` if it comes next.
-    pub(crate) fn skip(&mut self, what: &str) -> bool {
+    pub(crate) fn skip_if_next(&mut self, what: &str) -> bool {
         let is_it = self.rest().starts_with(what);
         if is_it {
             self.at += what.len();
@@ -285,17 +293,17 @@ impl<'a> KeyTextReader<'a> {
         is_it
     }
 
-    pub(super) fn end(&mut self) -> Result<(), KeyError> {
-        self.spaces();
+    pub(super) fn expect_end(&mut self) -> Result<(), KeyError> {
+        self.skip_spaces();
         if self.rest().is_empty() {
             Ok(())
         } else {
-            Err(self.wrong("the end"))
+            Err(self.syntax_error("the end"))
         }
     }
 
     /// Takes consecutive characters for which `is_of_it` is true, at least one.
-    pub(crate) fn word(
+    pub(crate) fn read_word(
         &mut self,
         is_of_it: fn(char) -> bool,
         expected: &'static str,
@@ -303,39 +311,39 @@ impl<'a> KeyTextReader<'a> {
         let rest = self.rest();
         let end = rest.find(|letter| !is_of_it(letter)).unwrap_or(rest.len());
         if end == 0 {
-            return Err(self.wrong(expected));
+            return Err(self.syntax_error(expected));
         }
         self.at += end;
         Ok(rest.get(..end).unwrap_or_default())
     }
 
-    pub(crate) fn quoted(&mut self) -> Result<String, KeyError> {
-        self.take('"', "a quote")?;
+    pub(crate) fn read_quoted(&mut self) -> Result<String, KeyError> {
+        self.expect_char('"', "a quote")?;
         let mut out = String::new();
         loop {
-            match self.letter("a closing quote")? {
+            match self.read_char("a closing quote")? {
                 '"' => return Ok(out),
-                '\\' => out.push(self.escape()?),
+                '\\' => out.push(self.read_escape()?),
                 letter => out.push(letter),
             }
         }
     }
 
-    fn escape(&mut self) -> Result<char, KeyError> {
-        let wrong = self.wrong("\\\", \\\\ or \\u{hex}");
+    fn read_escape(&mut self) -> Result<char, KeyError> {
+        let wrong = self.syntax_error("\\\", \\\\ or \\u{hex}");
         // Other escapes of JSON stay errors: `"C:\temp"` must not have a tab.
         let is_json = self.rest().starts_with('u') && !self.rest().starts_with("u{");
         if is_json && self.reads_json_escapes {
-            return self.json_escape();
+            return self.read_json_escape();
         }
         let letter = self.rest().chars().next().ok_or(wrong.clone())?;
         self.at += letter.len_utf8();
         match letter {
             '"' | '\\' => Ok(letter),
             'u' => {
-                self.take('{', "{")?;
-                let hex = self.word(is_bare, "a character's number in hex")?;
-                self.take('}', "}")?;
+                self.expect_char('{', "{")?;
+                let hex = self.read_word(is_bare, "a character's number in hex")?;
+                self.expect_char('}', "}")?;
                 let number = u32::from_str_radix(hex, 16).map_err(|_| wrong.clone())?;
                 char::from_u32(number).ok_or(wrong)
             }
@@ -344,52 +352,55 @@ impl<'a> KeyTextReader<'a> {
     }
 
     /// Takes a value of the exact form.
-    pub(crate) fn value(&mut self) -> Result<Value, KeyError> {
+    pub(crate) fn read_exact_value(&mut self) -> Result<Value, KeyError> {
         if self.rest().starts_with('"') {
-            return self.quoted().map(Value::String);
+            return self.read_quoted().map(Value::String);
         }
-        let wrong = self.wrong("\"text\", 0xHEX, or a number with its type, as 5u8 or -1.5f64");
+        let wrong =
+            self.syntax_error("\"text\", 0xHEX, or a number with its type, as 5u8 or -1.5f64");
         let rest = self.rest();
         let end = rest.find(ends_value).unwrap_or(rest.len());
         let word = rest.get(..end).unwrap_or_default();
         self.at += end;
         if let Some(hex) = word.strip_prefix("0x") {
-            return bytes_of(hex).map(Value::Bytes).ok_or(wrong);
+            return parse_hex(hex).map(Value::Bytes).ok_or(wrong);
         }
-        number_of(word).ok_or(wrong)
+        parse_number(word).ok_or(wrong)
     }
 
     /// Takes a value of the exact or the plain form.
-    pub(crate) fn any_value(&mut self) -> Result<Value, KeyError> {
+    pub(crate) fn read_any_value(&mut self) -> Result<Value, KeyError> {
         let mut exact = self.clone();
-        match exact.value() {
+        match exact.read_exact_value() {
             Ok(value) => {
                 *self = exact;
                 Ok(value)
             }
             Err(error) if self.rest().starts_with('"') => Err(error),
-            Err(_) => self.plain_text().map(|text| Value::String(text.into())),
+            Err(_) => self
+                .read_plain_text()
+                .map(|text| Value::String(text.into())),
         }
     }
 
     /// Takes a text in single quotes, or a word.
-    fn plain_text(&mut self) -> Result<&'a str, KeyError> {
+    fn read_plain_text(&mut self) -> Result<&'a str, KeyError> {
         self.has_plain_form = true;
-        if self.skip("'") {
+        if self.skip_if_next("'") {
             let inside = self.rest().split_once('\'');
-            let (text, _) = inside.ok_or(self.wrong("a closing quote"))?;
+            let (text, _) = inside.ok_or(self.syntax_error("a closing quote"))?;
             self.at += text.len() + 1;
             return Ok(text);
         }
         let start = self.clone();
-        let word = self.word(
+        let word = self.read_word(
             |letter| !ends_value(letter),
             "a value; write \"\" for an empty one",
         )?;
         if word.contains(needs_quotes) || has_invisible(word) {
-            Err(start.wrong("double quotes around a value with one of = * $ ( { [ \\, a quote or an invisible character"))
+            Err(start.syntax_error("double quotes around a value with one of = * $ ( { [ \\, a quote or an invisible character"))
         } else if is_faulty_number(word) {
-            Err(start.wrong("a number that fits its type, an even number of digits after 0x, or text in double quotes"))
+            Err(start.syntax_error("a number that fits its type, an even number of digits after 0x, or text in double quotes"))
         } else {
             Ok(word)
         }
@@ -409,14 +420,14 @@ fn is_faulty_number(word: &str) -> bool {
         .rfind(['u', 'i', 'f'])
         .and_then(|at| word.split_at_checked(at));
     word.strip_prefix("0x").is_some_and(is_hex)
-        || typed.is_some_and(|(number, kind)| is_decimal(number) && tag_of(kind).is_some())
+        || typed.is_some_and(|(number, kind)| is_decimal(number) && type_tag(kind).is_some())
 }
 
 fn ends_value(letter: char) -> bool {
     matches!(letter, ',' | '}' | ')') || letter.is_whitespace()
 }
 
-pub(super) fn bytes_of(hex: &str) -> Option<Vec<u8>> {
+pub(super) fn parse_hex(hex: &str) -> Option<Vec<u8>> {
     if !hex.len().is_multiple_of(2) || !hex.bytes().all(|byte| byte.is_ascii_hexdigit()) {
         return None;
     }
@@ -424,7 +435,7 @@ pub(super) fn bytes_of(hex: &str) -> Option<Vec<u8>> {
     (0..hex.len()).step_by(2).map(byte).collect()
 }
 
-fn number_of(word: &str) -> Option<Value> {
+fn parse_number(word: &str) -> Option<Value> {
     let split = word.rfind(['u', 'i', 'f'])?;
     // In `inff64` and `-inff32`, the last letter that can begin a type does.
     let (number, kind) = word.split_at_checked(split)?;

@@ -1,6 +1,6 @@
 //! Encodes commands into reused buffers.
 
-use super::field::{LogField, put_bytes};
+use super::field::{LogField, write_bytes};
 use super::{CHECKED, CHECKED_UP_TO, FOLLOWING, VALID, encode_body};
 use crate::protocol::command::{Command, Validity};
 use alloc::vec::Vec;
@@ -42,39 +42,39 @@ impl Encoder {
         let mut number = encode_body(&command.operation, inner);
         if command.validity != Validity::ALWAYS {
             outer.clear();
-            let envelope = put_validity(&command.validity, outer);
-            number.put(outer);
-            put_bytes(inner, outer);
+            let envelope = write_validity(&command.validity, outer);
+            number.write_to(outer);
+            write_bytes(inner, outer);
             number = envelope;
             core::mem::swap(inner, outer);
         }
         outer.clear();
-        command.zone.put(outer);
-        command.principal.put(outer);
-        command.client.put(outer);
-        command.command_id.put(outer);
-        number.put(outer);
-        put_bytes(inner, outer);
+        command.zone.write_to(outer);
+        command.principal.write_to(outer);
+        command.client.write_to(outer);
+        command.command_id.write_to(outer);
+        number.write_to(outer);
+        write_bytes(inner, outer);
     }
 }
 
 /// Begins an envelope, and returns the number of its format.
-fn put_validity(validity: &Validity, to: &mut Vec<u8>) -> u16 {
-    validity.until.put(to);
-    validity.follows.put(to);
+fn write_validity(validity: &Validity, to: &mut Vec<u8>) -> u16 {
+    validity.until.write_to(to);
+    validity.follows.write_to(to);
     match (validity.renewal, validity.checked_fence, validity.checked) {
         (Some(renewal), _, checked) => {
-            renewal.put(to);
-            checked.put(to);
+            renewal.write_to(to);
+            checked.write_to(to);
             FOLLOWING
         }
         (None, Some(fence), checked) => {
-            checked.put(to);
-            fence.put(to);
+            checked.write_to(to);
+            fence.write_to(to);
             CHECKED_UP_TO
         }
         (None, None, Some(checked)) => {
-            checked.put(to);
+            checked.write_to(to);
             CHECKED
         }
         (None, None, None) => VALID,

@@ -10,10 +10,10 @@ use crate::base::time::ClusterTime;
 use crate::config::Change;
 use crate::protocol::command::{Cause, CommandId, Lifetime, Mode, RetryIdentity};
 use crate::protocol::key::Key;
+use crate::protocol::len_to_u64;
 use crate::protocol::limit_group::Group;
 use crate::protocol::lock_set::{LockSet, Part};
 use crate::protocol::tags::Tags;
-use crate::protocol::u64_of;
 use alloc::string::String;
 use alloc::vec::Vec;
 use bytes::Bytes;
@@ -31,7 +31,7 @@ pub(super) struct FieldReader<'a> {
 
 impl<'a> FieldReader<'a> {
     /// The values in `part`, which lies in `whole`.
-    pub(super) const fn within(whole: &'a Bytes, part: &'a [u8]) -> Self {
+    pub(super) const fn new(whole: &'a Bytes, part: &'a [u8]) -> Self {
         let (rest, format) = (part, None);
         Self {
             whole,
@@ -41,19 +41,19 @@ impl<'a> FieldReader<'a> {
     }
 
     /// The same bytes, as the body of a command with this number.
-    pub(super) const fn of_format(self, number: u16) -> Self {
+    pub(super) const fn with_format(self, number: u16) -> Self {
         let format = Some(number);
         Self { format, ..self }
     }
 
     /// The error for bytes that are no such value.
-    fn error(&self) -> CodecError {
+    fn invalid_field_error(&self) -> CodecError {
         let of_body = |number| CodecError::Body { number };
         self.format.map_or(CodecError::Header, of_body)
     }
 
     /// Checks that nothing follows the last value.
-    pub(super) const fn end(&self) -> Result<(), CodecError> {
+    pub(super) const fn expect_end(&self) -> Result<(), CodecError> {
         match self.rest.len() {
             0 => Ok(()),
             extra => Err(CodecError::Trailing { extra }),
@@ -61,24 +61,24 @@ impl<'a> FieldReader<'a> {
     }
 
     /// Takes a byte string that consists of values itself.
-    pub(super) fn nested(&mut self) -> Result<Self, CodecError> {
-        let rest = self.bytes()?;
+    pub(super) fn read_nested(&mut self) -> Result<Self, CodecError> {
+        let rest = self.read_bytes()?;
         Ok(Self { rest, ..*self })
     }
 
     /// Takes a byte string.
-    pub(super) fn bytes(&mut self) -> Result<&'a [u8], CodecError> {
+    pub(super) fn read_bytes(&mut self) -> Result<&'a [u8], CodecError> {
         self.read()
     }
 
     /// A byte string of this source that keeps its buffer alive.
-    pub(super) fn share(&self, bytes: &[u8]) -> Bytes {
+    pub(super) fn to_shared_bytes(&self, bytes: &[u8]) -> Bytes {
         self.whole.slice_ref(bytes)
     }
 
     fn read<T: Deserialize<'a>>(&mut self) -> Result<T, CodecError> {
         let read = postcard::take_from_bytes(self.rest);
-        let (value, rest) = read.map_err(|_| self.error())?;
+        let (value, rest) = read.map_err(|_| self.invalid_field_error())?;
         self.rest = rest;
         Ok(value)
     }
@@ -86,13 +86,13 @@ impl<'a> FieldReader<'a> {
 
 /// A value of a command in the log.
 pub(super) trait LogField: Sized {
-    fn put(&self, to: &mut Vec<u8>);
+    fn write_to(&self, to: &mut Vec<u8>);
 
     /// Takes the next value. Byte strings share the bytes of the command.
-    fn take(from: &mut FieldReader<'_>) -> Result<Self, CodecError>;
+    fn read_from(from: &mut FieldReader<'_>) -> Result<Self, CodecError>;
 }
 
-fn put<T: Serialize + ?Sized>(value: &T, to: &mut Vec<u8>) {
+fn write_postcard<T: Serialize + ?Sized>(value: &T, to: &mut Vec<u8>) {
     let Ok(longer) = postcard::to_extend(value, core::mem::take(to)) else {
         panic!("all of these values have an encoding");
     };
@@ -100,24 +100,24 @@ fn put<T: Serialize + ?Sized>(value: &T, to: &mut Vec<u8>) {
 }
 
 /// Appends a length.
-pub(super) fn put_count(count: usize, to: &mut Vec<u8>) {
-    u64_of(count).put(to);
+pub(super) fn write_count(count: usize, to: &mut Vec<u8>) {
+    len_to_u64(count).write_to(to);
 }
 
 /// Appends a byte string.
-pub(super) fn put_bytes(bytes: &[u8], to: &mut Vec<u8>) {
-    put_count(bytes.len(), to);
+pub(super) fn write_bytes(bytes: &[u8], to: &mut Vec<u8>) {
+    write_count(bytes.len(), to);
     to.extend_from_slice(bytes);
 }
 
 macro_rules! plain {
     ($($type:ty)*) => {
         $(impl LogField for $type {
-            fn put(&self, to: &mut Vec<u8>) {
-                put(self, to);
+            fn write_to(&self, to: &mut Vec<u8>) {
+                write_postcard(self, to);
             }
 
-            fn take(from: &mut FieldReader<'_>) -> Result<Self, CodecError> {
+            fn read_from(from: &mut FieldReader<'_>) -> Result<Self, CodecError> {
                 from.read()
             }
         })*
@@ -130,7 +130,7 @@ plain!(bool u8 i32 String Mode Lifetime Change);
 macro_rules! varints {
     ($($type:ty)*) => {
         $(impl LogField for $type {
-            fn put(&self, to: &mut Vec<u8>) {
+            fn write_to(&self, to: &mut Vec<u8>) {
                 let mut rest = *self;
                 while rest >= 0x80 {
                     to.push(rest.to_le_bytes()[0] | 0x80);
@@ -139,7 +139,7 @@ macro_rules! varints {
                 to.push(rest.to_le_bytes()[0]);
             }
 
-            fn take(from: &mut FieldReader<'_>) -> Result<Self, CodecError> {
+            fn read_from(from: &mut FieldReader<'_>) -> Result<Self, CodecError> {
                 from.read()
             }
         })*
@@ -152,12 +152,12 @@ varints!(u16 u32 u64 u128);
 macro_rules! ids {
     ($($type:ident)*) => {
         $(impl LogField for $type {
-            fn put(&self, to: &mut Vec<u8>) {
-                self.get().put(to);
+            fn write_to(&self, to: &mut Vec<u8>) {
+                self.get().write_to(to);
             }
 
-            fn take(from: &mut FieldReader<'_>) -> Result<Self, CodecError> {
-                LogField::take(from).map(Self::new)
+            fn read_from(from: &mut FieldReader<'_>) -> Result<Self, CodecError> {
+                LogField::read_from(from).map(Self::new)
             }
         })*
     };
@@ -169,12 +169,12 @@ ids!(Boot ChangeId Fence ItemId NodeId RequestId RequestSeq SessionId TicketId V
 macro_rules! structs {
     ($($type:ident { $($field:ident),* })*) => {
         $(impl LogField for $type {
-            fn put(&self, to: &mut Vec<u8>) {
-                $(self.$field.put(to);)*
+            fn write_to(&self, to: &mut Vec<u8>) {
+                $(self.$field.write_to(to);)*
             }
 
-            fn take(from: &mut FieldReader<'_>) -> Result<Self, CodecError> {
-                $(let $field = LogField::take(from)?;)*
+            fn read_from(from: &mut FieldReader<'_>) -> Result<Self, CodecError> {
+                $(let $field = LogField::read_from(from)?;)*
                 Ok(Self { $($field),* })
             }
         })*
@@ -188,117 +188,117 @@ structs! {
 }
 
 impl LogField for ClusterTime {
-    fn put(&self, to: &mut Vec<u8>) {
-        self.as_nanos().put(to);
+    fn write_to(&self, to: &mut Vec<u8>) {
+        self.as_nanos().write_to(to);
     }
 
-    fn take(from: &mut FieldReader<'_>) -> Result<Self, CodecError> {
-        u64::take(from).map(Self::from_nanos)
+    fn read_from(from: &mut FieldReader<'_>) -> Result<Self, CodecError> {
+        u64::read_from(from).map(Self::from_nanos)
     }
 }
 
 impl LogField for Bytes {
-    fn put(&self, to: &mut Vec<u8>) {
-        put_bytes(self, to);
+    fn write_to(&self, to: &mut Vec<u8>) {
+        write_bytes(self, to);
     }
 
-    fn take(from: &mut FieldReader<'_>) -> Result<Self, CodecError> {
-        from.bytes().map(|bytes| from.share(bytes))
+    fn read_from(from: &mut FieldReader<'_>) -> Result<Self, CodecError> {
+        from.read_bytes().map(|bytes| from.to_shared_bytes(bytes))
     }
 }
 
 impl LogField for Key {
-    fn put(&self, to: &mut Vec<u8>) {
-        put_bytes(self.as_bytes(), to);
+    fn write_to(&self, to: &mut Vec<u8>) {
+        write_bytes(self.as_bytes(), to);
     }
 
-    fn take(from: &mut FieldReader<'_>) -> Result<Self, CodecError> {
-        Ok(Self::parse(LogField::take(from)?)?)
+    fn read_from(from: &mut FieldReader<'_>) -> Result<Self, CodecError> {
+        Ok(Self::parse(LogField::read_from(from)?)?)
     }
 }
 
 impl LogField for Group {
-    fn put(&self, to: &mut Vec<u8>) {
-        self.as_key().put(to);
+    fn write_to(&self, to: &mut Vec<u8>) {
+        self.as_key().write_to(to);
     }
 
-    fn take(from: &mut FieldReader<'_>) -> Result<Self, CodecError> {
-        Key::take(from).map(Self::from_key)
+    fn read_from(from: &mut FieldReader<'_>) -> Result<Self, CodecError> {
+        Key::read_from(from).map(Self::from_key)
     }
 }
 
 impl LogField for Tags {
-    fn put(&self, to: &mut Vec<u8>) {
-        put_bytes(self.as_bytes(), to);
+    fn write_to(&self, to: &mut Vec<u8>) {
+        write_bytes(self.as_bytes(), to);
     }
 
-    fn take(from: &mut FieldReader<'_>) -> Result<Self, CodecError> {
-        Ok(Self::parse(LogField::take(from)?)?)
+    fn read_from(from: &mut FieldReader<'_>) -> Result<Self, CodecError> {
+        Ok(Self::parse(LogField::read_from(from)?)?)
     }
 }
 
 impl<T: LogField> LogField for Option<T> {
-    fn put(&self, to: &mut Vec<u8>) {
-        self.is_some().put(to);
+    fn write_to(&self, to: &mut Vec<u8>) {
+        self.is_some().write_to(to);
         if let Some(value) = self {
-            value.put(to);
+            value.write_to(to);
         }
     }
 
-    fn take(from: &mut FieldReader<'_>) -> Result<Self, CodecError> {
-        let is_some = bool::take(from)?;
-        is_some.then(|| T::take(from)).transpose()
+    fn read_from(from: &mut FieldReader<'_>) -> Result<Self, CodecError> {
+        let is_some = bool::read_from(from)?;
+        is_some.then(|| T::read_from(from)).transpose()
     }
 }
 
 impl LogField for LockSet {
-    fn put(&self, to: &mut Vec<u8>) {
-        put_count(self.count(), to);
-        self.iter().for_each(|part| part.put(to));
+    fn write_to(&self, to: &mut Vec<u8>) {
+        write_count(self.count(), to);
+        self.iter().for_each(|part| part.write_to(to));
     }
 
-    fn take(from: &mut FieldReader<'_>) -> Result<Self, CodecError> {
-        let count = u64::take(from)?;
+    fn read_from(from: &mut FieldReader<'_>) -> Result<Self, CodecError> {
+        let count = u64::read_from(from)?;
         if count == 1 {
-            return Ok(Self::one(Key::take(from)?, Mode::take(from)?));
+            return Ok(Self::one(Key::read_from(from)?, Mode::read_from(from)?));
         }
         // A part has several bytes, so the length of the command limits their number.
-        let parts = (0..count).map(|_| Part::take(from));
+        let parts = (0..count).map(|_| Part::read_from(from));
         Ok(Self::new(parts.collect::<Result<_, _>>()?)?)
     }
 }
 
 impl LogField for RetryIdentity {
-    fn put(&self, to: &mut Vec<u8>) {
+    fn write_to(&self, to: &mut Vec<u8>) {
         match self {
-            Self::None => 0_u8.put(to),
+            Self::None => 0_u8.write_to(to),
             Self::Key(id) => {
-                1_u8.put(to);
-                id.put(to);
+                1_u8.write_to(to);
+                id.write_to(to);
             }
             Self::Session {
                 id,
                 seq,
                 done_through,
             } => {
-                2_u8.put(to);
-                id.put(to);
-                seq.put(to);
-                done_through.put(to);
+                2_u8.write_to(to);
+                id.write_to(to);
+                seq.write_to(to);
+                done_through.write_to(to);
             }
         }
     }
 
-    fn take(from: &mut FieldReader<'_>) -> Result<Self, CodecError> {
-        Ok(match u8::take(from)? {
+    fn read_from(from: &mut FieldReader<'_>) -> Result<Self, CodecError> {
+        Ok(match u8::read_from(from)? {
             0 => Self::None,
-            1 => Self::Key(LogField::take(from)?),
+            1 => Self::Key(LogField::read_from(from)?),
             2 => Self::Session {
-                id: LogField::take(from)?,
-                seq: LogField::take(from)?,
-                done_through: LogField::take(from)?,
+                id: LogField::read_from(from)?,
+                seq: LogField::read_from(from)?,
+                done_through: LogField::read_from(from)?,
             },
-            _ => return Err(from.error()),
+            _ => return Err(from.invalid_field_error()),
         })
     }
 }

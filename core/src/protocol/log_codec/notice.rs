@@ -12,9 +12,9 @@ use bytes::Bytes;
 /// effect (rule 31), and the cluster begins with its `level`.
 pub fn encode_start(fence_floor: Fence, level: Level) -> Bytes {
     let mut note = Vec::new();
-    fence_floor.put(&mut note);
+    fence_floor.write_to(&mut note);
     if level > Level::FIRST {
-        level.get().put(&mut note);
+        level.get().write_to(&mut note);
     }
     note.into()
 }
@@ -28,13 +28,13 @@ pub fn decode_start(note: &[u8]) -> Result<(Fence, Level), CodecError> {
 /// Like [`decode_start`], with the number of any level.
 pub(crate) fn decode_start_note(note: &[u8]) -> Result<(Fence, u16), CodecError> {
     let note = Bytes::copy_from_slice(note);
-    let mut from = FieldReader::within(&note, &note);
-    let floor = Fence::take(&mut from)?;
-    if from.end().is_ok() {
+    let mut from = FieldReader::new(&note, &note);
+    let floor = Fence::read_from(&mut from)?;
+    if from.expect_end().is_ok() {
         return Ok((floor, Level::FIRST.get()));
     }
-    let level = u16::take(&mut from)?;
-    from.end()?;
+    let level = u16::read_from(&mut from)?;
+    from.expect_end()?;
     let is_canonical = level > Level::FIRST.get();
     is_canonical
         .then_some((floor, level))
@@ -50,23 +50,23 @@ pub fn encode_notice(notice: LevelNotice) -> Bytes {
     let mut encoded = NOTICE.to_vec();
     match notice {
         LevelNotice::Knows { node, boot, level } => {
-            0_u8.put(&mut encoded);
-            node.put(&mut encoded);
-            boot.put(&mut encoded);
-            level.put(&mut encoded);
+            0_u8.write_to(&mut encoded);
+            node.write_to(&mut encoded);
+            boot.write_to(&mut encoded);
+            level.write_to(&mut encoded);
         }
         LevelNotice::Rise { level } => {
-            1_u8.put(&mut encoded);
-            level.put(&mut encoded);
+            1_u8.write_to(&mut encoded);
+            level.write_to(&mut encoded);
         }
         LevelNotice::Store { level } => {
-            2_u8.put(&mut encoded);
-            level.put(&mut encoded);
+            2_u8.write_to(&mut encoded);
+            level.write_to(&mut encoded);
         }
         LevelNotice::Stored { node, level } => {
-            3_u8.put(&mut encoded);
-            node.put(&mut encoded);
-            level.put(&mut encoded);
+            3_u8.write_to(&mut encoded);
+            node.write_to(&mut encoded);
+            level.write_to(&mut encoded);
         }
     }
     encoded.into()
@@ -75,26 +75,26 @@ pub fn encode_notice(notice: LevelNotice) -> Bytes {
 /// Decodes the bytes that [`encode_notice`] wrote. `None` if they are anything else.
 pub fn decode_notice(command: &[u8]) -> Option<LevelNotice> {
     let body = Bytes::copy_from_slice(command.strip_prefix(&NOTICE)?);
-    let mut from = FieldReader::within(&body, &body);
-    let notice = match u8::take(&mut from).ok()? {
+    let mut from = FieldReader::new(&body, &body);
+    let notice = match u8::read_from(&mut from).ok()? {
         0 => LevelNotice::Knows {
-            node: LogField::take(&mut from).ok()?,
-            boot: LogField::take(&mut from).ok()?,
-            level: LogField::take(&mut from).ok()?,
+            node: LogField::read_from(&mut from).ok()?,
+            boot: LogField::read_from(&mut from).ok()?,
+            level: LogField::read_from(&mut from).ok()?,
         },
         1 => LevelNotice::Rise {
-            level: LogField::take(&mut from).ok()?,
+            level: LogField::read_from(&mut from).ok()?,
         },
         2 => LevelNotice::Store {
-            level: LogField::take(&mut from).ok()?,
+            level: LogField::read_from(&mut from).ok()?,
         },
         3 => LevelNotice::Stored {
-            node: LogField::take(&mut from).ok()?,
-            level: LogField::take(&mut from).ok()?,
+            node: LogField::read_from(&mut from).ok()?,
+            level: LogField::read_from(&mut from).ok()?,
         },
         _ => return None,
     };
-    from.end().ok().map(|()| notice)
+    from.expect_end().ok().map(|()| notice)
 }
 
 /// A note in the log about levels. It has no answer, and is repeated until the machine shows its

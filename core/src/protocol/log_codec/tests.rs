@@ -1,4 +1,4 @@
-use super::field::{put_bytes, put_count};
+use super::field::{write_bytes, write_count};
 use super::*;
 use crate::base::ids::{
     Boot, ChangeId, Fence, NodeId, RequestId, RequestSeq, SessionId, TicketId, Version,
@@ -64,7 +64,7 @@ fn acquire() -> Operation {
 }
 
 /// One of each, with the golden bytes of its body.
-fn all() -> Vec<(Operation, &'static str)> {
+fn samples() -> Vec<(Operation, &'static str)> {
     let fence = Fence::new(9);
     let session = SessionId::new(1 << 40);
     vec![
@@ -156,7 +156,7 @@ fn golden_headers() {
 
 #[test]
 fn golden_bodies() {
-    for (number, (operation, body)) in (2u8..).zip(all()) {
+    for (number, (operation, body)) in (2u8..).zip(samples()) {
         let bytes = encode(&command(RetryIdentity::None, operation.clone()));
         let len = body.len() / 2;
         let tail = std::format!("{number:02x}{len:02x}{body}");
@@ -171,7 +171,7 @@ fn golden_bodies() {
 
 #[test]
 fn every_cut_and_every_addition_is_refused() {
-    for (operation, _) in all() {
+    for (operation, _) in samples() {
         let bytes = encode(&command(session_client(), operation));
         for len in 0..bytes.len() {
             assert_eq!(decode(&bytes.slice(..len)), Err(CodecError::Header));
@@ -192,24 +192,24 @@ fn body_of(operation: &Operation) -> (u16, Vec<u8>) {
     (encode_body(operation, &mut body), body)
 }
 
-fn with(number: u16, body: &[u8]) -> Bytes {
+fn encode_with_body(number: u16, body: &[u8]) -> Bytes {
     let mut command = vec![0, 0, 0, 1, 2, 3];
-    number.put(&mut command);
-    put_bytes(body, &mut command);
+    number.write_to(&mut command);
+    write_bytes(body, &mut command);
     command.into()
 }
 
 /// A claim of these keys, whatever they are.
 pub(crate) fn forged(keys: &[Key]) -> Bytes {
     let mut body = vec![];
-    put_count(keys.len(), &mut body);
+    write_count(keys.len(), &mut body);
     for key in keys {
-        key.put(&mut body);
-        Mode::Exclusive.put(&mut body);
+        key.write_to(&mut body);
+        Mode::Exclusive.write_to(&mut body);
     }
-    Lifetime::Static.put(&mut body);
+    Lifetime::Static.write_to(&mut body);
     body.extend([0, 0]);
-    with(10, &body)
+    encode_with_body(10, &body)
 }
 
 #[test]
@@ -296,7 +296,7 @@ fn a_conversion_has_golden_bytes() {
     assert_eq!(number, 14);
     assert_eq!(hex(&body), "ac0201095f70617468000b610001e807");
     for len in 0..body.len() {
-        assert!(decode(&with(number, &body[..len])).is_err());
+        assert!(decode(&encode_with_body(number, &body[..len])).is_err());
     }
     let two = [("b", Mode::Null), ("a", Mode::Exclusive)];
     let two = two.map(|(name, mode)| Part {
@@ -428,16 +428,19 @@ fn what_is_no_claim_is_an_error() {
 #[test]
 fn a_command_with_a_wrong_body_still_names_its_sender() {
     assert_eq!(
-        decode(&with(99, &[])),
+        decode(&encode_with_body(99, &[])),
         Err(CodecError::Number { number: 99 })
     );
-    assert_eq!(decode(&with(4, &[])), Err(CodecError::Body { number: 4 }));
     assert_eq!(
-        decode(&with(4, &[1, 1])),
+        decode(&encode_with_body(4, &[])),
+        Err(CodecError::Body { number: 4 })
+    );
+    assert_eq!(
+        decode(&encode_with_body(4, &[1, 1])),
         Err(CodecError::Trailing { extra: 1 })
     );
     assert_eq!(
-        decode(&with(2, &[1, 9, 1])),
+        decode(&encode_with_body(2, &[1, 9, 1])),
         Err(CodecError::Key(KeyError::NotCanonical {
             offset: 1,
             expected: "the zero that ends it",
@@ -448,7 +451,10 @@ fn a_command_with_a_wrong_body_still_names_its_sender() {
         boot: Boot::new(2),
         seq: 3,
     };
-    assert_eq!(decode_header(&with(9, &[])).unwrap().command_id, command_id);
+    assert_eq!(
+        decode_header(&encode_with_body(9, &[])).unwrap().command_id,
+        command_id
+    );
 }
 
 #[test]
@@ -514,7 +520,7 @@ fn every_limit_is_checked() {
 
 #[test]
 fn an_encoder_leaves_nothing_of_a_command_in_the_next_and_changes_no_earlier_one() {
-    let operations = all().into_iter().map(|(operation, _)| operation);
+    let operations = samples().into_iter().map(|(operation, _)| operation);
     let commands = operations.cycle().zip(0..300).map(|(operation, nth)| {
         let mut command = command(session_client(), operation);
         command.validity.checked = (nth % 3 == 0).then(|| ChangeId::new(nth));
@@ -550,7 +556,7 @@ fn the_header_tells_the_keys_of_a_claim_and_the_fence_of_a_release() {
         fence: Fence::new(300),
         all,
     });
-    let others = all().into_iter().map(|(operation, _)| operation);
+    let others = samples().into_iter().map(|(operation, _)| operation);
     for operation in others.chain(claims).chain(releases) {
         let expected = match &operation {
             Operation::Acquire(claim) => (Some(claim.parts.count() as u64), None),
@@ -559,12 +565,15 @@ fn the_header_tells_the_keys_of_a_claim_and_the_fence_of_a_release() {
         };
         let bytes = encode(&command(session_client(), operation));
         let header = decode_header(&bytes).unwrap();
-        assert_eq!((header.keys_claimed(), header.fence_released()), expected);
+        assert_eq!(
+            (header.claimed_key_count(), header.released_fence()),
+            expected
+        );
     }
 }
 
 proptest! {
-    #![proptest_config(crate::base::test_cases::cases(2048))]
+    #![proptest_config(crate::base::test_cases::config_with_cases(2048))]
 
     #[test]
     fn no_bytes_make_the_decoder_panic(bytes in prop::collection::vec(any::<u8>(), 0..64)) {
@@ -578,7 +587,7 @@ proptest! {
     fn integers_are_written_as_postcard_writes_them(bits in any::<u128>(), shift in 0..128_u32) {
         fn both<T: Copy + LogField + serde::Serialize>(value: T) -> (Vec<u8>, Vec<u8>) {
             let mut own = Vec::new();
-            value.put(&mut own);
+            value.write_to(&mut own);
             (own, postcard::to_extend(&value, Vec::new()).unwrap())
         }
         let value = bits >> shift;
@@ -589,7 +598,7 @@ proptest! {
 
     #[test]
     fn a_flipped_byte_gives_a_command_or_an_error(which in 0usize..10, at in any::<prop::sample::Index>(), byte in any::<u8>()) {
-        let mut bytes = encode(&command(session_client(), all()[which].0.clone())).to_vec();
+        let mut bytes = encode(&command(session_client(), samples()[which].0.clone())).to_vec();
         let at = at.index(bytes.len());
         bytes[at] = byte;
         if let Ok(command) = decode(&bytes.into()) {

@@ -1,9 +1,11 @@
 //! Rewrites a selector as people type it into the exact grammar: `env=prod,kind==web` becomes
 //! `env="prod" and kind="web"`.
 
-use super::parse::{is_bare, name, within};
+use super::parse::{error_at_offset, is_bare, parse_name};
 use super::{Selector, SelectorError};
-use crate::protocol::key::{COUNT_NAME, KeyTextReader, Quoted, Value, pair_list, write_value};
+use crate::protocol::key::{
+    COUNT_NAME, KeyTextReader, Quoted, Value, parse_pair_list, write_value,
+};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -12,27 +14,27 @@ use core::fmt;
 pub(super) fn parse(text: &str) -> Result<Selector, SelectorError> {
     let start = text.trim_start_matches('\u{feff}').trim_start();
     if start.starts_with('{') {
-        let mut pairs = pair_list(text, None).map_err(|why| within(0, why))?;
+        let mut pairs = parse_pair_list(text, None).map_err(|why| error_at_offset(0, why))?;
         pairs.sort_by(|(first, _), (second, _)| first.cmp(second));
-        let terms: Vec<String> = pairs.iter().map(equality).collect();
+        let terms: Vec<String> = pairs.iter().map(format_equality).collect();
         return Selector::parse_exact(&terms.join(" and "));
     }
     let mut rewriter = SelectorRewriter {
         text,
-        reader: KeyTextReader::typed(text),
+        reader: KeyTextReader::lenient(text),
         exact: String::new(),
         offsets: Vec::new(),
     };
     rewriter.rewrite()?;
-    Selector::parse_exact(&rewriter.exact).map_err(|error| rewriter.as_typed(error))
+    Selector::parse_exact(&rewriter.exact).map_err(|error| rewriter.map_error_offset(error))
 }
 
-fn equality((name, value): &(String, Value)) -> String {
+fn format_equality((name, value): &(String, Value)) -> String {
     let value = fmt::from_fn(|f| write_value(value, f));
-    format!("{}={value}", exact_name(name))
+    format!("{}={value}", format_name(name))
 }
 
-fn exact_name(name: &str) -> String {
+fn format_name(name: &str) -> String {
     match name.chars().all(is_bare) {
         true => name.into(),
         false => format!("{}", Quoted(name)),
@@ -53,27 +55,27 @@ impl SelectorRewriter<'_> {
         self.replace("\u{feff}", "");
         loop {
             self.copy_while(|letter| letter == '(' || letter.is_whitespace());
-            self.term()?;
+            self.rewrite_term()?;
             self.copy_while(|letter| letter == ')' || letter.is_whitespace());
-            if !self.conjunction() {
+            if !self.rewrite_conjunction() {
                 self.copy_while(|_| true);
                 return Ok(());
             }
         }
     }
 
-    fn term(&mut self) -> Result<(), SelectorError> {
+    fn rewrite_term(&mut self) -> Result<(), SelectorError> {
         let is_letter = |letter: char| is_bare(letter) || letter.is_alphanumeric();
-        let name = match self.reader.word(is_letter, "") {
+        let name = match self.reader.read_word(is_letter, "") {
             Ok(word) => word.into(),
-            Err(_) => name(&mut self.reader)?,
+            Err(_) => parse_name(&mut self.reader)?,
         };
-        self.push(&exact_name(&name));
+        self.push(&format_name(&name));
         self.copy_while(char::is_whitespace);
         if self.reader.rest().starts_with(':') {
             let types = self
                 .reader
-                .word(|letter| letter == ':' || is_bare(letter), "");
+                .read_word(|letter| letter == ':' || is_bare(letter), "");
             self.push(&types.unwrap_or_default().to_ascii_lowercase());
             return Ok(());
         }
@@ -84,14 +86,22 @@ impl SelectorRewriter<'_> {
             self.copy_while(is_bare);
             return Ok(());
         }
-        self.value(is_order)
+        self.rewrite_value(is_order)
     }
 
-    fn value(&mut self, is_order: bool) -> Result<(), SelectorError> {
-        let offset = self.reader.at();
-        let is_exact = KeyTextReader::new(self.reader.rest()).value().is_ok();
-        let value = self.reader.any_value().map_err(|why| within(offset, why))?;
-        let word = self.text.get(offset..self.reader.at()).unwrap_or_default();
+    fn rewrite_value(&mut self, is_order: bool) -> Result<(), SelectorError> {
+        let offset = self.reader.offset();
+        let is_exact = KeyTextReader::new(self.reader.rest())
+            .read_exact_value()
+            .is_ok();
+        let value = self
+            .reader
+            .read_any_value()
+            .map_err(|why| error_at_offset(offset, why))?;
+        let word = self
+            .text
+            .get(offset..self.reader.offset())
+            .unwrap_or_default();
         let wrong = |expected| Err(SelectorError::Text { offset, expected });
         if is_exact || word == "any" {
             self.copy_from(offset);
@@ -109,9 +119,9 @@ impl SelectorRewriter<'_> {
     }
 
     /// Takes `and`, `or` or a comma, if one comes next.
-    fn conjunction(&mut self) -> bool {
-        if self.reader.skip(",") {
-            self.reader.spaces();
+    fn rewrite_conjunction(&mut self) -> bool {
+        if self.reader.skip_if_next(",") {
+            self.reader.skip_spaces();
             let is_last = self.reader.rest().is_empty();
             self.push(if is_last { "" } else { " and " });
             return !is_last;
@@ -124,26 +134,33 @@ impl SelectorRewriter<'_> {
     }
 
     fn replace(&mut self, typed: &str, exact: &str) -> bool {
-        self.reader.skip(typed).then(|| self.push(exact)).is_some()
+        self.reader
+            .skip_if_next(typed)
+            .then(|| self.push(exact))
+            .is_some()
     }
 
     /// Returns whether there was such a character.
     fn copy_while(&mut self, is_copied: fn(char) -> bool) -> bool {
-        let word = self.reader.word(is_copied, "");
+        let word = self.reader.read_word(is_copied, "");
         word.map(|word| self.push(word)).is_ok()
     }
 
     fn copy_from(&mut self, start: usize) {
-        self.push(self.text.get(start..self.reader.at()).unwrap_or_default());
+        self.push(
+            self.text
+                .get(start..self.reader.offset())
+                .unwrap_or_default(),
+        );
     }
 
     fn push(&mut self, word: &str) {
         self.exact.push_str(word);
-        self.offsets.push((self.exact.len(), self.reader.at()));
+        self.offsets.push((self.exact.len(), self.reader.offset()));
     }
 
     /// The same error, with its offset in the text that was typed.
-    fn as_typed(&self, mut error: SelectorError) -> SelectorError {
+    fn map_error_offset(&self, mut error: SelectorError) -> SelectorError {
         if let SelectorError::TooDeep { offset }
         | SelectorError::TooManyTerms { offset }
         | SelectorError::Text { offset, .. }

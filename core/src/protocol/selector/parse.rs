@@ -4,7 +4,7 @@ use super::{Comparison, Operand, SelectorError, SelectorExpr};
 use crate::base::limits::{SELECTOR_BYTES_MAX, SELECTOR_DEPTH_MAX, SELECTOR_TERMS_MAX};
 use crate::base::name_pairs::RawPair;
 use crate::protocol::key::{
-    COUNT_NAME, KeyError, KeyTextReader, PAIR_PREFIX, escaped, one_pair, tag_of,
+    COUNT_NAME, KeyError, KeyTextReader, PAIR_PREFIX, encode_pair, escape_name, type_tag,
 };
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -13,7 +13,7 @@ type ParseResult<T> = Result<T, SelectorError>;
 
 /// The comparison operators. Longer ones come first, so that none is read as the beginning of
 /// another.
-const SIGNS: [(&str, Comparison); 6] = [
+const OPERATORS: [(&str, Comparison); 6] = [
     ("!=", Comparison::IsNot),
     ("<=", Comparison::AtMost),
     (">=", Comparison::AtLeast),
@@ -22,7 +22,7 @@ const SIGNS: [(&str, Comparison); 6] = [
     (">", Comparison::More),
 ];
 
-pub(super) fn selector(text: &str) -> ParseResult<SelectorExpr> {
+pub(super) fn parse_selector(text: &str) -> ParseResult<SelectorExpr> {
     if text.len() > SELECTOR_BYTES_MAX {
         return Err(SelectorError::TooLong { len: text.len() });
     }
@@ -30,11 +30,11 @@ pub(super) fn selector(text: &str) -> ParseResult<SelectorExpr> {
         reader: KeyTextReader::new(text),
         terms: 0,
     };
-    let node = parser.any(0)?;
+    let node = parser.parse_or(0)?;
     if parser.reader.rest().is_empty() {
         Ok(node)
     } else {
-        Err(parser.wrong("and, or, or the end"))
+        Err(parser.syntax_error("and, or, or the end"))
     }
 }
 
@@ -48,113 +48,120 @@ struct SelectorParser<'a> {
 }
 
 impl SelectorParser<'_> {
-    const fn wrong(&self, expected: &'static str) -> SelectorError {
-        let offset = self.reader.at();
+    const fn syntax_error(&self, expected: &'static str) -> SelectorError {
+        let offset = self.reader.offset();
         SelectorError::Text { offset, expected }
     }
 
-    fn any(&mut self, depth: usize) -> ParseResult<SelectorExpr> {
-        let mut nodes = Vec::from([self.all(depth)?]);
-        while self.take_word("or") {
-            nodes.push(self.all(depth)?);
+    fn parse_or(&mut self, depth: usize) -> ParseResult<SelectorExpr> {
+        let mut nodes = Vec::from([self.parse_and(depth)?]);
+        while self.skip_keyword("or") {
+            nodes.push(self.parse_and(depth)?);
         }
-        Ok(one_or(nodes, SelectorExpr::Any))
+        Ok(single_or_list(nodes, SelectorExpr::Any))
     }
 
-    fn all(&mut self, depth: usize) -> ParseResult<SelectorExpr> {
-        let mut nodes = Vec::from([self.term(depth)?]);
-        while self.take_word("and") {
-            nodes.push(self.term(depth)?);
+    fn parse_and(&mut self, depth: usize) -> ParseResult<SelectorExpr> {
+        let mut nodes = Vec::from([self.parse_term(depth)?]);
+        while self.skip_keyword("and") {
+            nodes.push(self.parse_term(depth)?);
         }
-        Ok(one_or(nodes, SelectorExpr::All))
+        Ok(single_or_list(nodes, SelectorExpr::All))
     }
 
     /// Takes `word` if it comes next.
-    fn take_word(&mut self, word: &str) -> bool {
-        self.reader.spaces();
+    fn skip_keyword(&mut self, word: &str) -> bool {
+        self.reader.skip_spaces();
         let is_it = self.reader.rest().split(|letter| !is_bare(letter)).next() == Some(word);
-        is_it && self.reader.skip(word)
+        is_it && self.reader.skip_if_next(word)
     }
 
-    fn term(&mut self, depth: usize) -> ParseResult<SelectorExpr> {
-        self.reader.spaces();
-        let offset = self.reader.at();
-        if self.reader.skip("(") {
+    fn parse_term(&mut self, depth: usize) -> ParseResult<SelectorExpr> {
+        self.reader.skip_spaces();
+        let offset = self.reader.offset();
+        if self.reader.skip_if_next("(") {
             if depth >= SELECTOR_DEPTH_MAX {
                 return Err(SelectorError::TooDeep { offset });
             }
-            let node = self.any(depth + 1)?;
-            let closed = self.reader.skip(")");
-            return closed.then_some(node).ok_or(self.wrong("and, or, or )"));
+            let node = self.parse_or(depth + 1)?;
+            let closed = self.reader.skip_if_next(")");
+            return closed
+                .then_some(node)
+                .ok_or(self.syntax_error("and, or, or )"));
         }
         self.terms += 1;
         if self.terms > SELECTOR_TERMS_MAX {
             return Err(SelectorError::TooManyTerms { offset });
         }
-        let name = name(&mut self.reader)?;
-        self.reader.spaces();
+        let name = parse_name(&mut self.reader)?;
+        self.reader.skip_spaces();
         match name.as_str() {
-            COUNT_NAME => self.count(),
+            COUNT_NAME => self.parse_count_condition(),
             _ if name.starts_with(PAIR_PREFIX) => {
                 let why = KeyError::Reserved;
                 Err(SelectorError::Key { offset, why })
             }
-            _ if self.reader.skip(":") => self.types(&name),
-            _ => self.pair(&name),
+            _ if self.reader.skip_if_next(":") => self.parse_type_condition(&name),
+            _ => self.parse_pair_condition(&name),
         }
     }
 
-    fn compare(&mut self) -> ParseResult<Comparison> {
-        let found = SIGNS.iter().find(|(sign, _)| self.reader.skip(sign));
-        let (_, compare) = found.ok_or(self.wrong("= != < <= > >= or :"))?;
-        self.reader.spaces();
+    fn parse_comparison(&mut self) -> ParseResult<Comparison> {
+        let found = OPERATORS
+            .iter()
+            .find(|(sign, _)| self.reader.skip_if_next(sign));
+        let (_, compare) = found.ok_or(self.syntax_error("= != < <= > >= or :"))?;
+        self.reader.skip_spaces();
         Ok(*compare)
     }
 
-    fn pair(&mut self, name: &str) -> ParseResult<SelectorExpr> {
-        let compare = self.compare()?;
-        if compare == Comparison::Is && self.take_word("any") {
-            let name = escaped(name).into();
+    fn parse_pair_condition(&mut self, name: &str) -> ParseResult<SelectorExpr> {
+        let compare = self.parse_comparison()?;
+        if compare == Comparison::Is && self.skip_keyword("any") {
+            let name = escape_name(name).into();
             return Ok(SelectorExpr::Types { name, bounds: None });
         }
-        let offset = self.reader.at();
-        let value = self.reader.value().map_err(|why| within(offset, why))?;
-        let bytes = one_pair(name, &value);
+        let offset = self.reader.offset();
+        let value = self
+            .reader
+            .read_exact_value()
+            .map_err(|why| error_at_offset(offset, why))?;
+        let bytes = encode_pair(name, &value);
         let bytes = bytes.map_err(|why| SelectorError::Key { offset, why })?;
-        let pair = RawPair::all(&bytes).map(|pair| Operand {
+        let pair = RawPair::parse_all(&bytes).map(|pair| Operand {
             name: pair.name.into(),
             tag: pair.tag,
             value: pair.value.into(),
         });
-        let pair = pair.last().ok_or(self.wrong("a pair"))?;
+        let pair = pair.last().ok_or(self.syntax_error("a pair"))?;
         Ok(SelectorExpr::Pair { pair, compare })
     }
 
-    fn types(&mut self, name: &str) -> ParseResult<SelectorExpr> {
-        let first = self.tag()?;
-        let last = if self.reader.skip("..") {
-            self.tag()?
+    fn parse_type_condition(&mut self, name: &str) -> ParseResult<SelectorExpr> {
+        let first = self.parse_type_tag()?;
+        let last = if self.reader.skip_if_next("..") {
+            self.parse_type_tag()?
         } else {
             first
         };
-        let name = escaped(name).into();
+        let name = escape_name(name).into();
         let bounds = Some((first, last));
         Ok(SelectorExpr::Types { name, bounds })
     }
 
-    fn tag(&mut self) -> ParseResult<u8> {
-        let wrong = self.wrong("a type, such as u8 or string");
+    fn parse_type_tag(&mut self) -> ParseResult<u8> {
+        let wrong = self.syntax_error("a type, such as u8 or string");
         let is_letter = |letter: char| letter.is_ascii_alphanumeric();
-        let word = self.reader.word(is_letter, "a type");
-        word.ok().and_then(tag_of).ok_or(wrong)
+        let word = self.reader.read_word(is_letter, "a type");
+        word.ok().and_then(type_tag).ok_or(wrong)
     }
 
-    fn count(&mut self) -> ParseResult<SelectorExpr> {
-        let compare = self.compare()?;
-        let wrong = self.wrong("a number of pairs");
+    fn parse_count_condition(&mut self) -> ParseResult<SelectorExpr> {
+        let compare = self.parse_comparison()?;
+        let wrong = self.syntax_error("a number of pairs");
         let digits = self
             .reader
-            .word(|letter| letter.is_ascii_digit(), "a number");
+            .read_word(|letter| letter.is_ascii_digit(), "a number");
         let pairs = digits.ok().and_then(|digits| digits.parse().ok());
         let pairs = pairs.ok_or(wrong)?;
         Ok(SelectorExpr::Count { compare, pairs })
@@ -162,14 +169,14 @@ impl SelectorParser<'_> {
 }
 
 /// Parses the name of a pair, with or without quotes.
-pub(crate) fn name(reader: &mut KeyTextReader<'_>) -> ParseResult<String> {
-    let offset = reader.at();
+pub(crate) fn parse_name(reader: &mut KeyTextReader<'_>) -> ParseResult<String> {
+    let offset = reader.offset();
     let name = if reader.rest().starts_with('"') {
-        reader.quoted()
+        reader.read_quoted()
     } else {
-        reader.word(is_bare, "a name").map(Into::into)
+        reader.read_word(is_bare, "a name").map(Into::into)
     };
-    let name = name.map_err(|why| within(offset, why))?;
+    let name = name.map_err(|why| error_at_offset(offset, why))?;
     if name.is_empty() {
         let why = KeyError::NameEmpty;
         return Err(SelectorError::Key { offset, why });
@@ -177,12 +184,15 @@ pub(crate) fn name(reader: &mut KeyTextReader<'_>) -> ParseResult<String> {
     Ok(name)
 }
 
-fn one_or(nodes: Vec<SelectorExpr>, list: fn(Vec<SelectorExpr>) -> SelectorExpr) -> SelectorExpr {
+fn single_or_list(
+    nodes: Vec<SelectorExpr>,
+    list: fn(Vec<SelectorExpr>) -> SelectorExpr,
+) -> SelectorExpr {
     <[SelectorExpr; 1]>::try_from(nodes).map_or_else(list, |[only]| only)
 }
 
 /// Describes an error in a name or a value that begins at `offset`.
-pub(super) fn within(offset: usize, why: KeyError) -> SelectorError {
+pub(super) fn error_at_offset(offset: usize, why: KeyError) -> SelectorError {
     if let KeyError::Text { offset, expected } = why {
         SelectorError::Text { offset, expected }
     } else {

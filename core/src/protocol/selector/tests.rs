@@ -1,5 +1,5 @@
 use super::*;
-use crate::protocol::key::{Key, Value, tag_of};
+use crate::protocol::key::{Key, Value, type_tag};
 use alloc::format;
 use alloc::string::{String, ToString};
 use proptest::prelude::*;
@@ -150,7 +150,7 @@ enum NaiveCondition {
     All(Vec<NaiveCondition>),
 }
 
-fn holds<T: PartialOrd>(sign: &str, a: &T, b: &T) -> bool {
+fn compare_by_sign<T: PartialOrd>(sign: &str, a: &T, b: &T) -> bool {
     match sign {
         "=" => a == b,
         "!=" => a != b,
@@ -161,13 +161,13 @@ fn holds<T: PartialOrd>(sign: &str, a: &T, b: &T) -> bool {
     }
 }
 
-fn same_type(sign: &str, a: &Value, b: &Value) -> bool {
+fn compare_same_type(sign: &str, a: &Value, b: &Value) -> bool {
     match (a, b) {
-        (Value::U8(a), Value::U8(b)) => holds(sign, a, b),
-        (Value::I16(a), Value::I16(b)) => holds(sign, a, b),
-        (Value::F64(a), Value::F64(b)) => holds(sign, a, b),
-        (Value::String(a), Value::String(b)) => holds(sign, a, b),
-        (Value::Bytes(a), Value::Bytes(b)) => holds(sign, a, b),
+        (Value::U8(a), Value::U8(b)) => compare_by_sign(sign, a, b),
+        (Value::I16(a), Value::I16(b)) => compare_by_sign(sign, a, b),
+        (Value::F64(a), Value::F64(b)) => compare_by_sign(sign, a, b),
+        (Value::String(a), Value::String(b)) => compare_by_sign(sign, a, b),
+        (Value::Bytes(a), Value::Bytes(b)) => compare_by_sign(sign, a, b),
         _ => sign == "!=",
     }
 }
@@ -203,19 +203,19 @@ impl NaiveCondition {
         }
     }
 
-    fn says(&self, pairs: &[(String, Value)]) -> bool {
+    fn evaluate(&self, pairs: &[(String, Value)]) -> bool {
         let named = |name: &str| pairs.iter().find(|(known, _)| known == name);
         match self {
             Self::Compare(name, sign, value) => {
-                named(name).is_some_and(|(_, found)| same_type(sign, found, value))
+                named(name).is_some_and(|(_, found)| compare_same_type(sign, found, value))
             }
             Self::Types(name, from, to) => named(name).is_some_and(|(_, found)| {
-                let tag = |name| tag_of(name).unwrap();
+                let tag = |name| type_tag(name).unwrap();
                 (tag(from)..=tag(to)).contains(&tag(kind(found)))
             }),
-            Self::Pairs(sign, count) => holds(sign, &pairs.len(), count),
-            Self::Any(nodes) => nodes.iter().any(|node| node.says(pairs)),
-            Self::All(nodes) => nodes.iter().all(|node| node.says(pairs)),
+            Self::Pairs(sign, count) => compare_by_sign(sign, &pairs.len(), count),
+            Self::Any(nodes) => nodes.iter().any(|node| node.evaluate(pairs)),
+            Self::All(nodes) => nodes.iter().all(|node| node.evaluate(pairs)),
         }
     }
 }
@@ -263,7 +263,7 @@ proptest! {
         let text = condition.text();
         let selector = selector(&text);
         prop_assert_eq!(selector.to_string(), text);
-        prop_assert_eq!(selector.matches(key.as_bytes()), condition.says(&key.pairs()));
+        prop_assert_eq!(selector.matches(key.as_bytes()), condition.evaluate(&key.pairs()));
     }
 
     #[test]

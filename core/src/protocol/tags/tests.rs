@@ -1,6 +1,6 @@
 use super::*;
 
-fn text(text: &str) -> Result<Tags, KeyError> {
+fn parse_tags(text: &str) -> Result<Tags, KeyError> {
     Tags::from_text(text)
 }
 
@@ -12,9 +12,9 @@ fn a_set_of_pairs_is_read_as_it_is_written() {
         (r#"{env="prod", shard=5u8}"#, r#"shard=5u8, env="prod""#),
         (r#"{env="prod", shard=5u8}"#, r#"{shard=5u8,env="prod"}"#),
     ] {
-        let tags = text(read).unwrap();
+        let tags = parse_tags(read).unwrap();
         assert_eq!(alloc::format!("{tags}"), written);
-        assert_eq!(text(written).unwrap(), tags);
+        assert_eq!(parse_tags(written).unwrap(), tags);
         assert_eq!(
             Tags::parse(Bytes::copy_from_slice(tags.as_bytes())),
             Ok(tags)
@@ -25,13 +25,16 @@ fn a_set_of_pairs_is_read_as_it_is_written() {
 
 #[test]
 fn what_is_no_set_of_pairs_is_refused() {
-    assert!(text("deploy/prod").is_err_and(|why| why != KeyError::Reserved));
-    assert_eq!(text("_a=1u8"), Err(KeyError::Reserved));
-    assert!(matches!(text("{a=1u8, a=2u8}"), Err(KeyError::Duplicate)));
+    assert!(parse_tags("deploy/prod").is_err_and(|why| why != KeyError::Reserved));
+    assert_eq!(parse_tags("_a=1u8"), Err(KeyError::Reserved));
+    assert!(matches!(
+        parse_tags("{a=1u8, a=2u8}"),
+        Err(KeyError::Duplicate)
+    ));
     for len in [TAGS_BYTES_MAX, 20 * TAGS_BYTES_MAX] {
         let long = "x".repeat(len);
         assert_eq!(
-            text(&alloc::format!("a={long}")),
+            parse_tags(&alloc::format!("a={long}")),
             Err(KeyError::TagsTooLong)
         );
         let pairs = [("a", Value::String(long))];
@@ -43,7 +46,7 @@ fn what_is_no_set_of_pairs_is_refused() {
 /// A taint is tolerated by name, type and value.
 #[test]
 fn taints_are_tolerated_one_by_one() {
-    let tolerates = text(r#"{broken="disk", night=1u8}"#).unwrap();
+    let tolerates = parse_tags(r#"{broken="disk", night=1u8}"#).unwrap();
     let cases = [
         ("", true),
         ("{night=1u8}", true),
@@ -53,7 +56,7 @@ fn taints_are_tolerated_one_by_one() {
         (r#"{night=1u8, broken="disk", owner="bob"}"#, false),
     ];
     for (taints, is_tolerated) in cases {
-        let taints = text(taints).unwrap();
+        let taints = parse_tags(taints).unwrap();
         assert_eq!(
             tolerates.tolerate(taints.as_bytes()),
             is_tolerated,

@@ -43,7 +43,7 @@ fn limits_are_listed_by_name_with_selectors_orders_and_cursors() {
             ..LimitQuery::default()
         };
         let mut names = vec![];
-        while let Some(row) = limits(&machine, ZONE, &query, &PermittedLocks::ALL)
+        while let Some(row) = limit_page(&machine, ZONE, &query, &PermittedLocks::ALL)
             .unwrap()
             .rows
             .pop()
@@ -81,7 +81,7 @@ fn pages_of_items_have_each_item_once() {
         };
         let mut all = Vec::new();
         let now = ClusterTime::ZERO;
-        while let Some(item) = items(&machine, (ZONE, &query), &PermittedLocks::ALL, now)
+        while let Some(item) = item_page(&machine, (ZONE, &query), &PermittedLocks::ALL, now)
             .rows
             .pop()
         {

@@ -63,7 +63,7 @@ impl ChangingMachine {
             limit: 2,
             ..Listing::default()
         };
-        let page = self.search(|it, at, budget| it.locks(&listing, at, budget), change);
+        let page = self.search(|it, at, budget| it.poll_locks(&listing, at, budget), change);
         (names(&page), page.more)
     }
 }
@@ -105,7 +105,7 @@ fn a_page_of_events_ends_before_those_that_are_forgotten_meanwhile() {
         limit: 9,
     };
     let page = state.search(
-        |it, at, budget| it.events(&query, at, budget),
+        |it, at, budget| it.poll_events(&query, at, budget),
         (1, |state| {
             ["e", "f"].into_iter().for_each(|it| state.claim(it))
         }),

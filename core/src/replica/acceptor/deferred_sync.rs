@@ -94,14 +94,18 @@ impl DeferredSync {
         (self.streak, self.prompt_time) = (0, None);
     }
 
-    fn may_wait(&self, now: HostTime) -> bool {
+    fn can_defer(&self, now: HostTime) -> bool {
         self.records.len() < RECORDS_MAX && self.wake_at().is_some_and(|at| now < at)
     }
 }
 
 impl Replica {
     /// Adds a record to the log. It goes to the disk at once, unless records are deferred.
-    pub(in crate::replica) fn append(&mut self, record: Record, out: &mut Vec<Effect>) -> RecordNo {
+    pub(in crate::replica) fn append_record(
+        &mut self,
+        record: Record,
+        out: &mut Vec<Effect>,
+    ) -> RecordNo {
         self.records = self.records.next();
         let deferred = &mut self.deferred;
         if deferred.records.is_empty() {
@@ -118,17 +122,17 @@ impl Replica {
     pub(in crate::replica) fn flush_deferred(&mut self, out: &mut Vec<Effect>) {
         self.deferred.on_progress(self.log.decided(), self.now);
         // A full disk gets its last records in the round in which the host reports it.
-        if self.deferred.streak > 0 && (self.is_full() || !self.is_spare_voter()) {
+        if self.deferred.streak > 0 && (self.is_disk_full() || !self.is_spare_voter()) {
             self.deferred.stop();
         }
-        if !self.deferred.may_wait(self.now) {
+        if !self.deferred.can_defer(self.now) {
             self.write_records(out);
         }
     }
 
     fn write_records(&mut self, out: &mut Vec<Effect>) {
         for (number, record) in self.deferred.records.drain(..) {
-            self.disk.appended(number, self.now);
+            self.disk.on_appended(number, self.now);
             out.push(Effect::Append { number, record });
         }
     }
@@ -137,12 +141,15 @@ impl Replica {
     fn is_spare_voter(&self) -> bool {
         let me = self.config.me();
         let follows = matches!(self.role, Role::Following) && !self.stops;
-        let Some(leader) = self.leader().filter(|_| follows && self.config.votes(me)) else {
+        let Some(leader) = self
+            .leader()
+            .filter(|_| follows && self.config.is_voter(me))
+        else {
             return false;
         };
         let is_prompt = |(node, peer): &(NodeId, &Peer)| {
             let is_healthy = peer.fitness.space != DiskSpace::Full && !peer.fitness.is_very_slow();
-            (*node == leader || *node < me) && self.hears(peer) && is_healthy
+            (*node == leader || *node < me) && self.is_reachable(peer) && is_healthy
         };
         self.voting_peers().filter(is_prompt).count() >= self.config.quorum()
     }

@@ -28,11 +28,11 @@ fn acceptor(open: u64, open_slots: usize) -> Replica {
         open_slots,
         ..ReplicaBounds::default()
     };
-    replica.bound(LogWindow::default(), bounds);
+    replica.set_bounds(LogWindow::default(), bounds);
     replica
 }
 
-fn hear(replica: &mut Replica, message: Message) -> Vec<Effect> {
+fn receive(replica: &mut Replica, message: Message) -> Vec<Effect> {
     let mut out = Vec::new();
     let (from, boot) = (NodeId::new(2), Boot::new(1));
     replica.on_message(HostTime::ZERO, from, boot, message, &mut out);
@@ -40,7 +40,7 @@ fn hear(replica: &mut Replica, message: Message) -> Vec<Effect> {
 }
 
 /// Sends accepts of leader 2, and returns up to which slot the server accepted them.
-fn accepts(replica: &mut Replica, first: u64, count: u64) -> Slot {
+fn send_accepts(replica: &mut Replica, first: u64, count: u64) -> Slot {
     let message = Message::Accept {
         ballot: ballot(2, 2),
         base: Slot::new(0),
@@ -55,13 +55,13 @@ fn accepts(replica: &mut Replica, first: u64, count: u64) -> Slot {
         } => Some(upto),
         _ => None,
     };
-    let told = hear(replica, message).into_iter().find_map(upto);
+    let told = receive(replica, message).into_iter().find_map(upto);
     told.expect("the leader is told")
 }
 
 fn promise(replica: &mut Replica) {
     let ballot = ballot(2, 2);
-    hear(
+    receive(
         replica,
         Message::Prepare {
             ballot,
@@ -76,15 +76,19 @@ fn promise(replica: &mut Replica) {
 fn what_is_open_already_takes_no_more_room() {
     let mut replica = acceptor(50, 2);
     promise(&mut replica);
-    assert_eq!(accepts(&mut replica, 1, 50), Slot::new(50));
-    assert_eq!(accepts(&mut replica, 51, 1), Slot::new(50), "that is new");
+    assert_eq!(send_accepts(&mut replica, 1, 50), Slot::new(50));
+    assert_eq!(
+        send_accepts(&mut replica, 51, 1),
+        Slot::new(50),
+        "that is new"
+    );
 }
 
 #[test]
 fn an_empty_log_takes_as_much_as_two_leaders_may_leave_open() {
     let mut replica = acceptor(0, 2);
     promise(&mut replica);
-    assert_eq!(accepts(&mut replica, 1, 9), Slot::new(4));
+    assert_eq!(send_accepts(&mut replica, 1, 9), Slot::new(4));
 }
 
 #[test]
@@ -95,9 +99,9 @@ fn a_promise_is_told_in_parts_that_fit_a_frame() {
         batch_bytes: 2 * bytes,
         ..ReplicaBounds::default()
     };
-    replica.bound(LogWindow::default(), bounds);
+    replica.set_bounds(LogWindow::default(), bounds);
     let told = |from| {
-        let piece = replica.promise_part(Slot::new(from), 2 * bytes);
+        let piece = replica.build_promise_part(Slot::new(from), 2 * bytes);
         let next = piece.next.map(Slot::get);
         (piece.first.get(), next, piece.reports.len())
     };
@@ -131,7 +135,7 @@ fn a_restarted_acceptor_reports_whose_time_it_followed() {
             } => Some(heard.ballot),
             _ => None,
         };
-        hear(&mut replica, asked).into_iter().find_map(heard)
+        receive(&mut replica, asked).into_iter().find_map(heard)
     };
     assert_eq!(told(Some(ballot(1, 3))), Some(ballot(1, 3)));
     assert_eq!(told(None), Some(ballot(2, 2)));
@@ -150,12 +154,12 @@ fn a_server_that_asked_for_votes_follows_a_promised_candidate_that_makes_progres
         from: None,
         goes_on,
     };
-    hear(&mut replica, prepare(false));
+    receive(&mut replica, prepare(false));
     assert!(
         matches!(replica.role, Role::Polling(_)),
         "that was said before"
     );
-    hear(&mut replica, prepare(true));
+    receive(&mut replica, prepare(true));
     assert!(matches!(replica.role, Role::Following));
 }
 
@@ -181,7 +185,7 @@ fn an_acceptor_that_knows_another_decision_does_not_acknowledge_an_old_leader() 
         entries: vec![entry(1), entry(2)],
         commit: Slot::new(0),
     };
-    let told = hear(&mut replica, message);
+    let told = receive(&mut replica, message);
     let says = |effect: &Effect| matches!(effect, Effect::Send { .. } | Effect::TwoValues { .. });
     assert!(!told.iter().any(says), "{told:?}");
 }

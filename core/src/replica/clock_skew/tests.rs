@@ -9,18 +9,18 @@ fn at(ms: u64) -> HostTime {
 
 /// Ten seconds of rounds. `own` gives the start of each round by the server's own clock, and
 /// `others` what the other clocks show then, in ms of real time.
-fn watched(own: impl Fn(u64) -> u64, others: &[&dyn Fn(u64) -> u64]) -> Vec<(u64, i64)> {
+fn detect_skew(own: impl Fn(u64) -> u64, others: &[&dyn Fn(u64) -> u64]) -> Vec<(u64, i64)> {
     let mut watch = SkewDetector::new(at(0));
     let mut found = Vec::new();
     for round in 0..=600_u64 {
         let now = at(own(round * 40));
-        found = watch.judge(ME, now);
+        found = watch.find_skewed_clocks(ME, now);
         if now >= at(10_000) {
             break;
         }
         for (node, clock) in (2..).zip(others) {
             let clock_ns = 77_000_000_000 + clock(round * 40) * 1_000_000;
-            watch.hear(NodeId::new(node), clock_ns, (round, now), now);
+            watch.on_peer_clock(NodeId::new(node), clock_ns, (round, now), now);
         }
     }
     found
@@ -29,7 +29,7 @@ fn watched(own: impl Fn(u64) -> u64, others: &[&dyn Fn(u64) -> u64]) -> Vec<(u64
         .collect()
 }
 
-const fn right(ms: u64) -> u64 {
+const fn exact_clock(ms: u64) -> u64 {
     ms
 }
 
@@ -37,12 +37,12 @@ const fn right(ms: u64) -> u64 {
 fn clocks_that_keep_their_specification_raise_no_alarm() {
     let slow = |ms| ms - ms / 2000;
     let fast = |ms| ms + ms / 2000;
-    assert_eq!(watched(right, &[&slow, &fast]), []);
+    assert_eq!(detect_skew(exact_clock, &[&slow, &fast]), []);
 }
 
 #[test]
 fn a_followers_wrong_clock_is_named() {
-    let found = |wrong: &dyn Fn(u64) -> u64| watched(right, &[&right, wrong]);
+    let found = |wrong: &dyn Fn(u64) -> u64| detect_skew(exact_clock, &[&exact_clock, wrong]);
     assert_eq!(found(&|ms| ms * 12 / 10), [(3, 1_992)]);
     assert_eq!(found(&|ms| ms * 10), [(3, 89_640)]);
     assert_eq!(found(&|_| 0), [(3, -9_960)], "it stands still");
@@ -52,12 +52,15 @@ fn a_followers_wrong_clock_is_named() {
 
 #[test]
 fn the_leaders_own_wrong_clock_is_named() {
-    assert_eq!(watched(|ms| ms * 2, &[&right, &right]), [(1, 4_960)]);
+    assert_eq!(
+        detect_skew(|ms| ms * 2, &[&exact_clock, &exact_clock]),
+        [(1, 4_960)]
+    );
 }
 
 #[test]
 fn of_two_clocks_no_server_can_tell_which_is_wrong() {
-    assert_eq!(watched(right, &[&|ms| ms * 3]), []);
+    assert_eq!(detect_skew(exact_clock, &[&|ms| ms * 3]), []);
 }
 
 /// Rounds as they happen: which servers answer, and what their clocks show.
@@ -66,10 +69,10 @@ fn rounds(heard: &[(u64, &[(u64, u64)])]) -> Vec<(NodeId, i64)> {
     for (number, (own, shown)) in (1..).zip(heard) {
         for (node, clock_ms) in *shown {
             let clock_ns = clock_ms * 1_000_000;
-            watch.hear(NodeId::new(*node), clock_ns, (number, at(*own)), at(*own));
+            watch.on_peer_clock(NodeId::new(*node), clock_ns, (number, at(*own)), at(*own));
         }
     }
-    watch.judge(ME, at(10_000))
+    watch.find_skewed_clocks(ME, at(10_000))
 }
 
 #[test]
@@ -107,14 +110,14 @@ fn answers_belong_to_their_rounds() {
             let asked = at(number * 40);
             let clock_ns = number * 40_000_000 + u64::from(node == 3) * number * 4_000_000;
             let now = asked.plus(MS * late);
-            watch.hear(NodeId::new(node), clock_ns, (number, asked), now);
+            watch.on_peer_clock(NodeId::new(node), clock_ns, (number, asked), now);
         };
         if let Some(earlier) = number.checked_sub(2) {
             hear(&mut watch, 3, earlier, 85);
         }
         hear(&mut watch, 2, number, 10);
     }
-    let found = watch.judge(ME, at(10_000));
+    let found = watch.find_skewed_clocks(ME, at(10_000));
     assert_eq!(found, [(NodeId::new(3), 984)]);
 }
 
@@ -124,16 +127,16 @@ fn a_server_that_restarted_is_no_witness() {
     for (number, own) in [(1, 0), (2, 9_900)] {
         for (node, clock_ms) in [(2, own), (3, own + own / 2)] {
             let clock_ns = clock_ms * 1_000_000;
-            watch.hear(NodeId::new(node), clock_ns, (number, at(own)), at(own));
+            watch.on_peer_clock(NodeId::new(node), clock_ns, (number, at(own)), at(own));
         }
-        watch.forget(NodeId::new(3));
+        watch.forget_peer(NodeId::new(3));
     }
-    assert_eq!(watch.judge(ME, at(10_000)), []);
+    assert_eq!(watch.find_skewed_clocks(ME, at(10_000)), []);
 }
 
 #[test]
 fn an_answer_that_came_late_says_nothing() {
     let mut watch = SkewDetector::new(at(0));
-    watch.hear(NodeId::new(2), 5, (1, at(10)), at(111));
+    watch.on_peer_clock(NodeId::new(2), 5, (1, at(10)), at(111));
     assert!(watch.open.is_empty());
 }

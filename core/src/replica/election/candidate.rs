@@ -7,7 +7,7 @@
 //! than the pings, repeated requests would delay new ones. A part names the slots that it covers
 //! instead of a part number, because a slot may be decided between two parts and leave the report.
 
-use super::TRY;
+use super::CANDIDATE_TIMEOUT;
 use crate::base::ids::{Ballot, NodeId, Slot};
 use crate::base::limits::{OPEN_SLOTS_MAX, PING_INTERVAL};
 use crate::base::time::HostTime;
@@ -39,7 +39,7 @@ impl PreVoteRound {
         }
     }
 
-    pub(in crate::replica) const fn until(&self) -> HostTime {
+    pub(in crate::replica) const fn deadline(&self) -> HostTime {
         self.until
     }
 
@@ -83,11 +83,11 @@ impl Preparing {
         self.ballot
     }
 
-    pub(in crate::replica) const fn moved_at(&self) -> HostTime {
+    pub(in crate::replica) const fn last_progress_at(&self) -> HostTime {
         self.moved_at
     }
 
-    const fn move_on(&mut self, now: HostTime) {
+    const fn record_progress(&mut self, now: HostTime) {
         self.moved_at = now;
         self.open_at = now;
     }
@@ -96,30 +96,35 @@ impl Preparing {
     /// promise until now, so the wait for it begins again (rule 48).
     pub(in crate::replica) fn on_promise_begun(&mut self, ballot: Ballot, now: HostTime) {
         if ballot == self.ballot {
-            self.move_on(now);
+            self.record_progress(now);
         }
     }
 
     /// Whether promises may still come, or could within the last `TRY`.
-    pub(in crate::replica) fn goes_on(&self, now: HostTime) -> bool {
-        now.since(self.open_at) < TRY
+    pub(in crate::replica) fn is_awaiting_promises(&self, now: HostTime) -> bool {
+        now.since(self.open_at) < CANDIDATE_TIMEOUT
     }
 
     /// Whether the next part of a promise may be on its way.
-    pub(in crate::replica) fn gets_parts(&self, now: HostTime) -> bool {
+    pub(in crate::replica) fn is_receiving_parts(&self, now: HostTime) -> bool {
         now < self.goes_on_until
     }
 
     /// Forgets the answers of a voter that restarted.
-    pub(in crate::replica) fn forget(&mut self, voter: NodeId) {
-        self.tally.forget(voter);
+    pub(in crate::replica) fn forget_voter(&mut self, voter: NodeId) {
+        self.tally.forget_voter(voter);
         self.asked.remove(&voter);
     }
 
     /// The first slot that `voter` is to report, if it is time to ask it, or to ask it again. Only
     /// a voter that `has_promised` may be sending a long report, so only for it the pause doubles.
-    fn first_slot(&mut self, voter: NodeId, has_promised: bool, now: HostTime) -> Option<Slot> {
-        let missing = self.tally.missing(voter)?;
+    fn slot_to_request_if_due(
+        &mut self,
+        voter: NodeId,
+        has_promised: bool,
+        now: HostTime,
+    ) -> Option<Slot> {
+        let missing = self.tally.first_missing_slot(voter)?;
         let asked = match self.asked.get(&voter) {
             None => PrepareRetry {
                 first: now,
@@ -139,7 +144,7 @@ impl Preparing {
 
     /// The first slot that `voter` is to report next, after a part of its promise arrived.
     fn next_slot_to_report(&mut self, voter: NodeId, now: HostTime) -> Option<Slot> {
-        let missing = self.tally.missing(voter)?;
+        let missing = self.tally.first_missing_slot(voter)?;
         let took = self.asked.get(&voter).map(|asked| now.since(asked.first));
         let pause = PING_INTERVAL.max(took.unwrap_or_default() * 2);
         let (first, last) = (now, now);
@@ -149,7 +154,7 @@ impl Preparing {
         Some(missing)
     }
 
-    fn ask(&self, to: NodeId, from: Option<Slot>, goes_on: bool) -> Effect {
+    fn prepare_message(&self, to: NodeId, from: Option<Slot>, goes_on: bool) -> Effect {
         let ballot = self.ballot;
         Effect::send(
             to,
@@ -165,7 +170,7 @@ impl Preparing {
 impl Replica {
     /// Sends a pre-vote to all voters, and repeats it later. A message may be lost, or arrive
     /// before a voter suspects the leader.
-    pub(in crate::replica) fn ask_votes(&mut self, out: &mut Vec<Effect>) {
+    pub(in crate::replica) fn send_pre_votes(&mut self, out: &mut Vec<Effect>) {
         let ballot = self.next_ballot();
         let Role::Polling(polling) = &mut self.role else {
             return;
@@ -188,13 +193,13 @@ impl Replica {
         let lag = self.log.decided().get().saturating_sub(decided.get());
         let is_close = usize::try_from(lag).is_ok_and(|lag| lag <= OPEN_SLOTS_MAX);
         // A leader that needs the vote of a server without disk space could decide nothing.
-        let granted = !self.is_full()
+        let granted = !self.is_disk_full()
             && ballot.node == from
             && ballot.epoch == self.config.epoch()
             && !self.is_between_epochs()
             && ballot > self.acceptor.promised()
-            && !self.leads_a_quorum()
-            && self.election.suspects(self.now)
+            && !self.is_leader_with_quorum()
+            && self.election.is_leader_suspected(self.now)
             && is_close;
         let promised = self.acceptor.promised();
         let message = Message::PreVoteReply {
@@ -213,17 +218,17 @@ impl Replica {
         promised: Ballot,
         out: &mut Vec<Effect>,
     ) {
-        self.acceptor.see(promised);
+        self.acceptor.observe_ballot(promised);
         let quorum = self.config.quorum();
         let Role::Polling(polling) = &mut self.role else {
             return;
         };
-        if ballot < polling.ballot || !granted || !self.config.votes(from) {
+        if ballot < polling.ballot || !granted || !self.config.is_voter(from) {
             return;
         }
         polling.granted.insert(from);
-        if polling.granted.len() >= quorum && self.may_stand() {
-            self.stand(out);
+        if polling.granted.len() >= quorum && self.can_campaign() {
+            self.become_candidate(out);
         }
     }
 
@@ -231,30 +236,30 @@ impl Replica {
     pub(in crate::replica) fn next_ballot(&self) -> Ballot {
         let highest = Ballot {
             epoch: self.config.epoch(),
-            ..self.acceptor.seen()
+            ..self.acceptor.highest_seen_ballot()
         };
-        highest.above(self.config.me())
+        highest.next_for(self.config.me())
     }
 
     /// Stands for election without a pre-vote. Pre-votes only prevent disturbance (rule 27) and
     /// safety must not depend on them, so the exhaustive search of small cases lets any server
     /// stand at any time.
     pub fn campaign(&mut self, out: &mut Vec<Effect>) {
-        if !self.leads() && self.may_stand() {
-            self.stand(out);
+        if !self.is_leader() && self.can_campaign() {
+            self.become_candidate(out);
         }
     }
 
     /// Whether this server can stand: it may lead, no promise is on its way to the disk, and its
     /// epoch is not over.
-    pub(in crate::replica) fn may_stand(&self) -> bool {
-        let may_lead = self.config.may_lead(self.config.me());
-        may_lead && !self.acceptor.is_writing() && !self.is_between_epochs()
+    pub(in crate::replica) fn can_campaign(&self) -> bool {
+        let may_lead = self.config.can_lead(self.config.me());
+        may_lead && !self.acceptor.is_writing_superblock() && !self.is_between_epochs()
     }
 
     /// Becomes a candidate. Its own promise is durable before its first message, so no round is
     /// used twice, even across a crash.
-    pub(in crate::replica) fn stand(&mut self, out: &mut Vec<Effect>) {
+    pub(in crate::replica) fn become_candidate(&mut self, out: &mut Vec<Effect>) {
         let ballot = self.next_ballot();
         self.acceptor.promise(ballot, out);
         self.role = Role::Preparing(Preparing {
@@ -270,14 +275,14 @@ impl Replica {
 
     /// Sends the prepares (phase 1a) once the own promise, which counts as the first one, is
     /// durable.
-    pub(in crate::replica) fn prepare(&mut self, out: &mut Vec<Effect>) {
+    pub(in crate::replica) fn begin_prepare_phase(&mut self, out: &mut Vec<Effect>) {
         if let Role::Preparing(preparing) = &mut self.role {
             preparing.sent = self.now;
-            preparing.move_on(self.now);
+            preparing.record_progress(self.now);
         }
-        self.ask_promises(out);
+        self.send_prepares(out);
 
-        let piece = self.promise_part(self.log.decided().next(), usize::MAX);
+        let piece = self.build_promise_part(self.log.decided().next(), usize::MAX);
         self.on_promise(self.config.me(), self.acceptor.promised(), piece, out);
     }
 
@@ -285,24 +290,24 @@ impl Replica {
     /// be lost, or dropped by a voter that is writing another promise. While promises may still
     /// come, the message also tells the voters to wait. Otherwise a voter behind a slow link or
     /// disk would stand itself, and the election would start again.
-    pub(in crate::replica) fn ask_promises(&mut self, out: &mut Vec<Effect>) {
-        let is_open = matches!(&self.role, Role::Preparing(own) if self.may_be_promised(own));
+    pub(in crate::replica) fn send_prepares(&mut self, out: &mut Vec<Effect>) {
+        let is_open = matches!(&self.role, Role::Preparing(own) if self.can_expect_promises(own));
         let Role::Preparing(preparing) = &mut self.role else {
             return;
         };
         if is_open {
             preparing.open_at = self.now;
         }
-        if self.acceptor.is_writing() {
+        if self.acceptor.is_writing_superblock() {
             return;
         }
-        let goes_on = preparing.goes_on(self.now);
+        let goes_on = preparing.is_awaiting_promises(self.now);
         for to in self.config.voters() {
             let peer = self.peers.get(&to);
             let has_promised = peer.is_some_and(|peer| peer.promised >= preparing.ballot);
-            let first_slot = preparing.first_slot(to, has_promised, self.now);
+            let first_slot = preparing.slot_to_request_if_due(to, has_promised, self.now);
             if first_slot.is_some() || goes_on {
-                out.push(preparing.ask(to, first_slot, goes_on));
+                out.push(preparing.prepare_message(to, first_slot, goes_on));
             }
         }
     }
@@ -320,24 +325,24 @@ impl Replica {
             self.role = role;
             return;
         };
-        let counts = self.config.votes(from) && !self.is_between_epochs();
+        let counts = self.config.is_voter(from) && !self.is_between_epochs();
         if preparing.ballot != ballot || !counts {
             self.role = Role::Preparing(preparing);
             return;
         }
-        let is_news = preparing.tally.count(from, piece);
+        let is_news = preparing.tally.add_part(from, piece);
         if from != self.config.me() {
-            preparing.move_on(now);
+            preparing.record_progress(now);
             if is_news && let Some(next) = preparing.next_slot_to_report(from, now) {
-                out.push(preparing.ask(from, Some(next), true));
+                out.push(preparing.prepare_message(from, Some(next), true));
             }
         }
         let Preparing { mut tally, .. } = preparing;
         // This server may have learned more since its own promise.
-        let own = self.promise_part(self.log.decided().next(), usize::MAX);
-        tally.count(self.config.me(), own);
-        match tally.close() {
-            Ok(evidence) => self.lead(&evidence, preparing.sent, out),
+        let own = self.build_promise_part(self.log.decided().next(), usize::MAX);
+        tally.add_part(self.config.me(), own);
+        match tally.try_into_quorum() {
+            Ok(evidence) => self.become_leader(&evidence, preparing.sent, out),
             Err(tally) => self.role = Role::Preparing(Preparing { tally, ..preparing }),
         }
     }
@@ -350,7 +355,7 @@ impl Replica {
         want: Slot,
         out: &mut Vec<Effect>,
     ) {
-        self.acceptor.see(promised);
+        self.acceptor.observe_ballot(promised);
         let own = match &self.role {
             Role::Preparing(preparing) => preparing.ballot,
             Role::Leading(leading) => leading.ballot(),
@@ -360,9 +365,9 @@ impl Replica {
             return;
         }
         if promised > own {
-            self.follow(out);
-        } else if self.leads() {
-            self.rewind(from, want, out);
+            self.become_follower(out);
+        } else if self.is_leader() {
+            self.rewind_follower(from, want, out);
         }
     }
 }

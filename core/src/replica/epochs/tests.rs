@@ -33,7 +33,7 @@ fn config() -> Config {
 }
 
 /// Servers 1 and 2 vote above slot 2.
-fn next() -> Membership {
+fn next_membership() -> Membership {
     let seat = |number| Seat {
         node: node(number),
         role: MemberRole::Voter,
@@ -47,7 +47,11 @@ fn entry(text: &'static str) -> Entry {
 }
 
 fn stop() -> Entry {
-    Entry::new(EntryKind::Stop, ClusterTime::ZERO, &[next().encode()])
+    Entry::new(
+        EntryKind::Stop,
+        ClusterTime::ZERO,
+        &[next_membership().encode()],
+    )
 }
 
 fn boot(recovered: RecoveredState) -> Replica {
@@ -58,7 +62,7 @@ fn boot(recovered: RecoveredState) -> Replica {
     Replica::boot(config(), recovered, Seed::new(1), Bytes::new(), NOW)
 }
 
-fn hear(replica: &mut Replica, from: u64, message: Message) -> Vec<Effect> {
+fn receive(replica: &mut Replica, from: u64, message: Message) -> Vec<Effect> {
     let mut out = Vec::new();
     replica.on_message(NOW, node(from), Boot::new(1), message, &mut out);
     replica.on_flush(NOW, &mut out);
@@ -66,7 +70,7 @@ fn hear(replica: &mut Replica, from: u64, message: Message) -> Vec<Effect> {
 }
 
 fn promise(replica: &mut Replica, ballot: Ballot) -> Vec<Effect> {
-    let mut out = hear(
+    let mut out = receive(
         replica,
         ballot.node.get(),
         Message::Prepare {
@@ -92,7 +96,7 @@ fn accept(ballot: Ballot, first: u64, entries: Vec<Entry>, commit: u64) -> Messa
 }
 
 /// The number of slots that it reports to a candidate, in one part.
-fn reports(out: &[Effect]) -> Option<usize> {
+fn reported_slots(out: &[Effect]) -> Option<usize> {
     out.iter().find_map(|effect| match effect {
         Effect::Send {
             message: Message::Promise { reports, .. },
@@ -102,7 +106,7 @@ fn reports(out: &[Effect]) -> Option<usize> {
     })
 }
 
-fn begins(out: &[Effect]) -> bool {
+fn begins_next_epoch(out: &[Effect]) -> bool {
     let is_epoch = |effect: &Effect| matches!(effect, Effect::Promise { membership: Some(next), .. } if next.epoch() == Epoch::new(2));
     out.iter().any(is_epoch)
 }
@@ -114,11 +118,11 @@ fn stopped() -> (Replica, Vec<Effect>) {
     let old = ballot(1, 1, 2);
     promise(&mut replica, old);
     let three = vec![entry("a"), entry("b"), entry("c")];
-    hear(&mut replica, 2, accept(old, 1, three, 0));
+    receive(&mut replica, 2, accept(old, 1, three, 0));
     let new = ballot(1, 2, 3);
     promise(&mut replica, new);
     let message = accept(new, 1, vec![entry("a"), stop()], 2);
-    let out = hear(&mut replica, 3, message);
+    let out = receive(&mut replica, 3, message);
     (replica, out)
 }
 
@@ -126,15 +130,18 @@ fn stopped() -> (Replica, Vec<Effect>) {
 fn an_epoch_begins_when_all_of_the_one_before_is_durable() {
     let (mut replica, out) = stopped();
     assert_eq!(replica.decided(), Slot::new(2));
-    assert!(!begins(&out), "its records are on their way to the disk");
-    let (last, _) = replica.records();
+    assert!(
+        !begins_next_epoch(&out),
+        "its records are on their way to the disk"
+    );
+    let (last, _) = replica.record_progress();
     replica.on_durable(NOW, last);
     let mut out = Vec::new();
     replica.on_flush(NOW, &mut out);
-    assert!(begins(&out));
+    assert!(begins_next_epoch(&out));
     assert_eq!(replica.config().epoch(), Epoch::new(1), "not on disk yet");
-    replica.on_promise_durable(NOW, Ballot::opening(Epoch::new(2)), &mut out);
-    assert_eq!(*replica.config().membership(), next());
+    replica.on_promise_durable(NOW, Ballot::epoch_floor(Epoch::new(2)), &mut out);
+    assert_eq!(*replica.config().membership(), next_membership());
 }
 
 #[test]
@@ -144,7 +151,7 @@ fn between_two_epochs_there_is_no_vote() {
     assert_eq!(promise(&mut replica, later), vec![]);
     assert_ne!(replica.promised(), later);
     let more = accept(ballot(1, 2, 3), 3, vec![entry("d")], 2);
-    assert_eq!(hear(&mut replica, 3, more), vec![]);
+    assert_eq!(receive(&mut replica, 3, more), vec![]);
     let early = ballot(2, 1, 2);
     assert_eq!(promise(&mut replica, early), vec![], "rule 28");
 }
@@ -152,13 +159,13 @@ fn between_two_epochs_there_is_no_vote() {
 #[test]
 fn what_was_accepted_above_a_stop_sign_is_void() {
     let (mut replica, _) = stopped();
-    let (last, _) = replica.records();
+    let (last, _) = replica.record_progress();
     replica.on_durable(NOW, last);
     let mut out = Vec::new();
     replica.on_flush(NOW, &mut out);
-    replica.on_promise_durable(NOW, Ballot::opening(Epoch::new(2)), &mut out);
+    replica.on_promise_durable(NOW, Ballot::epoch_floor(Epoch::new(2)), &mut out);
     let out = promise(&mut replica, ballot(2, 1, 2));
-    assert_eq!(reports(&out), Some(0));
+    assert_eq!(reported_slots(&out), Some(0));
 }
 
 #[test]
@@ -170,7 +177,7 @@ fn void_records_do_not_come_back() {
     };
     let recovered = RecoveredState {
         promised: ballot(2, 0, 0),
-        membership: Some(next()),
+        membership: Some(next_membership()),
         accepted: vec![
             held(1, ballot(1, 2, 3), entry("a")),
             held(2, ballot(1, 2, 3), stop()),
@@ -182,7 +189,7 @@ fn void_records_do_not_come_back() {
     assert_eq!(replica.decided(), Slot::new(2), "all up to the sign is");
     assert_eq!(replica.accepted(), Slot::new(2));
     let out = promise(&mut replica, ballot(2, 1, 2));
-    assert_eq!(reports(&out), Some(0));
+    assert_eq!(reported_slots(&out), Some(0));
 }
 
 /// A server that was told of the next epoch, but not how this one ended, must still be able to
@@ -194,9 +201,9 @@ fn a_ballot_of_a_later_epoch_is_none_to_stand_above() {
     let told = Message::PreVoteReply {
         ballot: ballot(1, 6, 1),
         granted: false,
-        promised: Ballot::opening(Epoch::new(2)),
+        promised: Ballot::epoch_floor(Epoch::new(2)),
     };
-    hear(&mut replica, 2, told);
+    receive(&mut replica, 2, told);
     let mut out = Vec::new();
     replica.campaign(&mut out);
     assert_eq!(replica.promised(), ballot(1, 6, 1));
@@ -208,12 +215,12 @@ fn a_stop_sign_that_ends_something_else_is_not_accepted() {
     let leader = ballot(1, 1, 2);
     promise(&mut replica, leader);
     let message = accept(leader, 1, vec![stop()], 0);
-    assert_eq!(hear(&mut replica, 2, message), vec![], "it names slot 2");
+    assert_eq!(receive(&mut replica, 2, message), vec![], "it names slot 2");
     assert_eq!(replica.accepted(), Slot::new(0));
 }
 
 /// What it tells a candidate of the next epoch about agreed time.
-fn heard_in_the_next_epoch(replica: &mut Replica) -> Option<ObservedTime> {
+fn time_reported_in_next_epoch(replica: &mut Replica) -> Option<ObservedTime> {
     let out = promise(replica, ballot(2, 1, 2));
     out.into_iter().find_map(|effect| match effect {
         Effect::Send {
@@ -229,21 +236,21 @@ const SIGNED: ClusterTime = ClusterTime::from_nanos(3_000_000_000);
 /// No ballot is above those of the next epoch's own leaders. Its clock continues from the
 /// stop-sign, whether that was applied or not.
 const OPENING: ObservedTime = ObservedTime {
-    ballot: Ballot::opening(Epoch::new(2)),
+    ballot: Ballot::epoch_floor(Epoch::new(2)),
     stamp: SIGNED,
 };
 
 fn late_stop() -> Entry {
-    Entry::new(EntryKind::Stop, SIGNED, &[next().encode()])
+    Entry::new(EntryKind::Stop, SIGNED, &[next_membership().encode()])
 }
 
 fn begin_the_next_epoch(replica: &mut Replica) {
-    let (last, _) = replica.records();
+    let (last, _) = replica.record_progress();
     replica.on_durable(NOW, last);
     let mut out = Vec::new();
     replica.on_flush(NOW, &mut out);
-    replica.on_promise_durable(NOW, Ballot::opening(Epoch::new(2)), &mut out);
-    assert_eq!(*replica.config().membership(), next());
+    replica.on_promise_durable(NOW, Ballot::epoch_floor(Epoch::new(2)), &mut out);
+    assert_eq!(*replica.config().membership(), next_membership());
 }
 
 /// A deposed leader may have continued alone, and a server that followed it learns of the stop-sign
@@ -254,7 +261,7 @@ fn the_time_of_a_leader_ends_with_its_epoch() {
     let mut replica = boot(RecoveredState::default());
     let deposed = ballot(1, 1, 3);
     promise(&mut replica, deposed);
-    hear(&mut replica, 3, accept(deposed, 1, vec![entry("a")], 1));
+    receive(&mut replica, 3, accept(deposed, 1, vec![entry("a")], 1));
     let beat = LeaderBeat {
         ballot: deposed,
         beat: 7,
@@ -267,15 +274,15 @@ fn the_time_of_a_leader_ends_with_its_epoch() {
         mark: ConfigVersion::default(),
         digest: None,
     };
-    hear(&mut replica, 3, ping);
+    receive(&mut replica, 3, ping);
     let decided = Message::Decided {
         first: Slot::new(1),
         entries: vec![entry("a"), late_stop()],
         decided: Slot::new(2),
     };
-    hear(&mut replica, 2, decided);
+    receive(&mut replica, 2, decided);
     begin_the_next_epoch(&mut replica);
-    assert_eq!(heard_in_the_next_epoch(&mut replica), Some(OPENING));
+    assert_eq!(time_reported_in_next_epoch(&mut replica), Some(OPENING));
 }
 
 /// Entries that are decided but not applied count too: no lease before the stop-sign gets longer.
@@ -284,25 +291,25 @@ fn the_next_epoch_goes_on_from_the_stamp_of_the_stop_sign() {
     let mut replica = boot(RecoveredState::default());
     let old = ballot(1, 1, 2);
     promise(&mut replica, old);
-    hear(
+    receive(
         &mut replica,
         2,
         accept(old, 1, vec![entry("a"), late_stop()], 2),
     );
     begin_the_next_epoch(&mut replica);
-    assert_eq!(heard_in_the_next_epoch(&mut replica), Some(OPENING));
+    assert_eq!(time_reported_in_next_epoch(&mut replica), Some(OPENING));
 }
 
 #[test]
 fn a_server_that_starts_again_followed_no_leader_of_an_earlier_epoch() {
     let mut replica = boot(RecoveredState {
-        promised: Ballot::opening(Epoch::new(2)),
-        membership: Some(next()),
+        promised: Ballot::epoch_floor(Epoch::new(2)),
+        membership: Some(next_membership()),
         decided: Slot::new(2),
         followed: Some(ballot(1, 9, 3)),
         ..RecoveredState::default()
     });
-    let heard = heard_in_the_next_epoch(&mut replica);
+    let heard = time_reported_in_next_epoch(&mut replica);
     let whose = heard.map(|heard| heard.ballot);
     assert_eq!(whose, Some(OPENING.ballot));
 }
@@ -319,7 +326,7 @@ fn a_pong_tells_of_what_is_on_the_disk_alone() {
             mark: ConfigVersion::default(),
             digest: None,
         };
-        let out = hear(replica, 2, ping);
+        let out = receive(replica, 2, ping);
         out.into_iter().find_map(|effect| match effect {
             Effect::Send {
                 message: Message::Pong { decided, .. },
@@ -333,10 +340,10 @@ fn a_pong_tells_of_what_is_on_the_disk_alone() {
         entries: vec![entry("a"), entry("b")],
         decided: Slot::new(2),
     };
-    hear(&mut replica, 2, decided);
+    receive(&mut replica, 2, decided);
     assert_eq!(replica.decided(), Slot::new(2));
     assert_eq!(told(&mut replica), Some(Slot::new(0)), "on its way");
-    let (last, _) = replica.records();
+    let (last, _) = replica.record_progress();
     replica.on_durable(NOW, last);
     assert_eq!(told(&mut replica), Some(Slot::new(2)));
 }

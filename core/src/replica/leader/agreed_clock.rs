@@ -21,7 +21,7 @@ use core::time::Duration;
 
 /// A voter's clock that is this far behind was outvoted for long. It is set to agreed time again.
 /// Otherwise time would stand still for as long if that voter were the only one that answers.
-const BEHIND: Duration = Duration::from_secs(1);
+const VOTER_LAG_MAX: Duration = Duration::from_secs(1);
 
 /// The clock of a voter, as the leader heard it since its election.
 #[derive(Clone, Copy, Debug)]
@@ -37,19 +37,19 @@ struct VoterClock {
 
 impl VoterClock {
     /// Agreed time according to this clock.
-    fn says(&self, now: HostTime) -> ClusterTime {
+    fn read(&self, now: HostTime) -> ClusterTime {
         let passed = Duration::from_nanos(self.clock_ns.saturating_sub(self.anchor_ns));
         self.anchor.plus(passed).plus(now.since(self.asked))
     }
 
     /// Sets this clock to show `value` at `now`.
-    fn begin_anew(&mut self, value: ClusterTime, now: HostTime) {
+    fn reset(&mut self, value: ClusterTime, now: HostTime) {
         let since = now.since(self.asked);
         self.anchor_ns = self.clock_ns;
         self.anchor = ClusterTime::ZERO.plus(value.since(ClusterTime::ZERO).saturating_sub(since));
     }
 
-    fn is_heard(&self, now: HostTime) -> bool {
+    fn is_recent(&self, now: HostTime) -> bool {
         now.since(self.asked) <= ELECTION_TIMEOUT
     }
 }
@@ -98,7 +98,7 @@ impl AgreedClock {
 
     /// Takes the clock `clock_ns` of a voter that answered a ping sent at `asked`. Ignores an
     /// answer that took longer than T_e, because it is too uncertain when the clock was read.
-    pub(in crate::replica) fn hear(
+    pub(in crate::replica) fn on_voter_clock(
         &mut self,
         node: NodeId,
         clock_ns: u64,
@@ -121,17 +121,17 @@ impl AgreedClock {
             clock_ns,
             asked,
         };
-        voter.begin_anew(value, now);
+        voter.reset(value, now);
         self.voters.insert(node, voter);
     }
 
     /// Handles the confirmation, by a quorum, of the round sent at `sent`.
-    pub(in crate::replica) fn confirm(&mut self, sent: HostTime, now: HostTime) {
+    pub(in crate::replica) fn on_round_confirmed(&mut self, sent: HostTime, now: HostTime) {
         let value = self.read(now);
         self.confirmed = self.confirmed.max(sent);
-        self.drop_credit(value, now);
-        let heard = self.voters.values().filter(|voter| voter.is_heard(now));
-        let mut said: Vec<ClusterTime> = heard.map(|voter| voter.says(now)).collect();
+        self.reset_drifted_clocks(value, now);
+        let heard = self.voters.values().filter(|voter| voter.is_recent(now));
+        let mut said: Vec<ClusterTime> = heard.map(|voter| voter.read(now)).collect();
         said.sort_unstable();
         // The lower median of all clocks. The leader's own is not in the list, but time advances by
         // its steps.
@@ -145,11 +145,11 @@ impl AgreedClock {
     /// Sets clocks that are too far from agreed time to its current value, so that lost time stays
     /// lost. Otherwise a leader whose clock was slow and then runs fast would make up for hours at
     /// the cost of fresh leases.
-    fn drop_credit(&mut self, value: ClusterTime, now: HostTime) {
+    fn reset_drifted_clocks(&mut self, value: ClusterTime, now: HostTime) {
         for voter in self.voters.values_mut() {
-            let says = voter.says(now);
-            if says.since(value) > ELECTION_TIMEOUT || value.since(says) > BEHIND {
-                voter.begin_anew(value, now);
+            let says = voter.read(now);
+            if says.since(value) > ELECTION_TIMEOUT || value.since(says) > VOTER_LAG_MAX {
+                voter.reset(value, now);
             }
         }
     }
@@ -157,7 +157,7 @@ impl AgreedClock {
     /// Advances agreed time to `stamp`, which the applied log has reached. That is further than any
     /// voter remembered at the election if all servers restarted and had not yet read their logs
     /// again.
-    pub(in crate::replica) fn raise(&mut self, stamp: ClusterTime) {
+    pub(in crate::replica) fn advance_to(&mut self, stamp: ClusterTime) {
         let missing = stamp.since(self.value);
         self.allowed = self.allowed.plus(missing);
         self.value = self.value.plus(missing);
@@ -167,12 +167,12 @@ impl AgreedClock {
     }
 
     /// Forgets the clock of a voter that restarted.
-    pub(in crate::replica) fn forget(&mut self, node: NodeId) {
+    pub(in crate::replica) fn forget_voter(&mut self, node: NodeId) {
         self.voters.remove(&node);
     }
 
     /// When the last confirmed round was sent.
-    pub(in crate::replica) const fn confirmed(&self) -> HostTime {
+    pub(in crate::replica) const fn confirmed_at(&self) -> HostTime {
         self.confirmed
     }
 }

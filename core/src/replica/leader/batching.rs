@@ -9,7 +9,7 @@ use crate::base::time::HostTime;
 use core::time::Duration;
 
 /// Followers are near if an entry can be decided within this time.
-const NEAR: Duration = Duration::from_millis(1);
+const NEAR_COMMIT_LATENCY: Duration = Duration::from_millis(1);
 /// The age of an undecided entry at which the next one follows anyway.
 const WAIT_MAX: Duration = Duration::from_millis(3);
 /// An entry with fewer commands shows that the servers have time to spare.
@@ -30,15 +30,20 @@ impl BatchingStats {
     }
 
     pub(super) fn on_decided(&mut self, took: Duration) {
-        let aged = self.shortest.map(|it| it + it.max(NEAR) / AGING);
+        let aged = self
+            .shortest
+            .map(|it| it + it.max(NEAR_COMMIT_LATENCY) / AGING);
         self.shortest = Some(aged.unwrap_or(took).min(took));
     }
 }
 
 impl LeaderState {
     /// Until when the waiting commands are gathered, if that is after `now`.
-    pub(in crate::replica) fn gathers_until(&self, now: HostTime) -> Option<HostTime> {
-        let is_near = self.gathering.shortest.is_some_and(|took| took < NEAR);
+    pub(in crate::replica) fn batching_deadline(&self, now: HostTime) -> Option<HostTime> {
+        let is_near = self
+            .gathering
+            .shortest
+            .is_some_and(|took| took < NEAR_COMMIT_LATENCY);
         let has_room = !self.queue.is_empty() && self.queue.len() < ENTRY_COST_MAX;
         let until = self.proposed.front()?.since.plus(WAIT_MAX);
         (self.gathering.is_loaded && is_near && has_room && now < until).then_some(until)

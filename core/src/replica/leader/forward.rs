@@ -19,15 +19,15 @@ impl Replica {
     }
 
     /// Whether this server can get its proposals to a leader, and learn what becomes of them.
-    pub fn is_served(&self) -> bool {
+    pub fn is_served_by_leader(&self) -> bool {
         self.reachable_leader().is_some() && !self.is_stuck_behind()
     }
 
     /// Asks for `proposals` of this server to be decided.
     pub fn propose(&mut self, proposals: impl IntoIterator<Item = Proposal>) {
         let me = self.config.me();
-        if self.leads_a_quorum() {
-            self.enqueue(me, proposals);
+        if self.is_leader_with_quorum() {
+            self.enqueue_proposals(me, proposals);
         } else {
             self.forwards.extend(proposals);
         }
@@ -39,15 +39,15 @@ impl Replica {
         proposals: Vec<Proposal>,
         out: &mut Vec<Effect>,
     ) {
-        if self.leads_a_quorum() {
-            self.enqueue(from, proposals);
+        if self.is_leader_with_quorum() {
+            self.enqueue_proposals(from, proposals);
         } else {
             let numbers = proposals.iter().map(|proposal| proposal.number).collect();
-            self.refuse(from, numbers, ProposalRefusal::NotLeader, out);
+            self.refuse_proposals(from, numbers, ProposalRefusal::NotLeader, out);
         }
     }
 
-    fn enqueue(&mut self, from: NodeId, proposals: impl IntoIterator<Item = Proposal>) {
+    fn enqueue_proposals(&mut self, from: NodeId, proposals: impl IntoIterator<Item = Proposal>) {
         let Role::Leading(leading) = &mut self.role else {
             return;
         };
@@ -59,13 +59,15 @@ impl Replica {
     /// Moves new proposals to their lanes, and refuses those of lanes that have no room.
     pub(super) fn sort_proposals(&mut self, lane_and_cost: LaneAndCost<'_>, out: &mut Vec<Effect>) {
         if let Role::Leading(leading) = &mut self.role {
-            let refused = leading.queue.sort(lane_and_cost, self.bounds.proposals);
-            self.refuse_each(refused.into_iter(), ProposalRefusal::Busy, out);
+            let refused = leading
+                .queue
+                .sort_into_lanes(lane_and_cost, self.bounds.proposals);
+            self.refuse_by_sender(refused.into_iter(), ProposalRefusal::Busy, out);
         }
     }
 
     /// Tells `to`, a peer or this server itself, that its proposals `numbers` were not appended.
-    pub fn refuse(
+    pub fn refuse_proposals(
         &self,
         to: NodeId,
         numbers: Vec<u64>,
@@ -80,15 +82,19 @@ impl Replica {
     }
 
     /// Refuses all proposals that never got a slot.
-    pub(in crate::replica) fn refuse_all(&self, leading: LeaderState, out: &mut Vec<Effect>) {
-        self.refuse_each(
+    pub(in crate::replica) fn refuse_queued_proposals(
+        &self,
+        leading: LeaderState,
+        out: &mut Vec<Effect>,
+    ) {
+        self.refuse_by_sender(
             leading.queue.into_waiting(),
             ProposalRefusal::NotLeader,
             out,
         );
     }
 
-    fn refuse_each(
+    fn refuse_by_sender(
         &self,
         proposals: impl Iterator<Item = (NodeId, Proposal)>,
         reason: ProposalRefusal,
@@ -99,7 +105,7 @@ impl Replica {
             numbers.entry(from).or_default().push(proposal.number);
         }
         for (from, numbers) in numbers {
-            self.refuse(from, numbers, reason, out);
+            self.refuse_proposals(from, numbers, reason, out);
         }
     }
 
@@ -113,7 +119,7 @@ impl Replica {
             return out.push(Effect::Unsent { numbers });
         };
         if leader == self.config.me() {
-            return self.enqueue(leader, forwards); // it has a majority again
+            return self.enqueue_proposals(leader, forwards); // it has a majority again
         }
         let mut proposals = Vec::new();
         let mut bytes = 0;

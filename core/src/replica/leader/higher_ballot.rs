@@ -25,9 +25,9 @@ use core::time::Duration;
 
 /// How long a candidate gets to be elected. A leader that stood again at once would compete with
 /// it.
-const PATIENCE: Duration = ELECTION_TIMEOUT.saturating_mul(2);
+const RIVAL_ELECTION_TIMEOUT: Duration = ELECTION_TIMEOUT.saturating_mul(2);
 /// A higher promise that is not reported again for this long no longer counts.
-const OVER: Duration = PING_INTERVAL.saturating_mul(4);
+const PROMISE_REPORT_TTL: Duration = PING_INTERVAL.saturating_mul(4);
 
 /// A higher promise than the leader's ballot, since when it is reported, and when it was reported
 /// last.
@@ -39,11 +39,11 @@ pub(super) struct HigherPromise {
 
 impl LeaderState {
     /// Notes a promise, reported by the voter itself or by a follower.
-    pub(in crate::replica) fn hear_promise(&mut self, promised: Ballot, now: HostTime) {
+    pub(in crate::replica) fn on_promise_reported(&mut self, promised: Ballot, now: HostTime) {
         if promised <= self.ballot || promised.epoch != self.ballot.epoch {
             return;
         }
-        let goes_on = |known: &HigherPromise| now.since(known.heard_at) < OVER;
+        let goes_on = |known: &HigherPromise| now.since(known.heard_at) < PROMISE_REPORT_TTL;
         let since = self
             .outranked
             .filter(goes_on)
@@ -58,9 +58,9 @@ impl LeaderState {
     /// an ongoing election does not count, so a majority must have confirmed this ballot since.
     fn is_outranked(&self, now: HostTime) -> bool {
         let keeps = |known: HigherPromise| {
-            now.since(known.heard_at) < OVER
-                && now.since(known.since) >= PATIENCE
-                && self.clock.confirmed() > known.since
+            now.since(known.heard_at) < PROMISE_REPORT_TTL
+                && now.since(known.since) >= RIVAL_ELECTION_TIMEOUT
+                && self.clock.confirmed_at() > known.since
         };
         self.outranked.is_some_and(keeps) && self.hand_over.is_none() && self.has_quorum(now)
     }
@@ -68,12 +68,12 @@ impl LeaderState {
 
 impl Replica {
     /// Tells the leader, in each ping round, of a peer that promised a higher ballot.
-    pub(in crate::replica) fn tell_outranked(&self, out: &mut Vec<Effect>) {
-        let Some(leader) = self.leader().filter(|_| !self.leads()) else {
+    pub(in crate::replica) fn report_higher_promise(&self, out: &mut Vec<Effect>) {
+        let Some(leader) = self.leader().filter(|_| !self.is_leader()) else {
             return;
         };
-        let ballot = self.election.freshest().ballot;
-        let heard = self.peers.values().filter(|peer| self.hears(peer));
+        let ballot = self.election.freshest_beat().ballot;
+        let heard = self.peers.values().filter(|peer| self.is_reachable(peer));
         let promised = heard.map(|peer| peer.promised).max();
         if let Some(promised) = promised.filter(|promised| *promised > ballot) {
             let message = Message::Outranked { ballot, promised };
@@ -86,8 +86,8 @@ impl Replica {
         if let Role::Leading(leading) = &mut self.role
             && leading.ballot == ballot
         {
-            leading.hear_promise(promised, now);
-            self.acceptor.see(promised);
+            leading.on_promise_reported(promised, now);
+            self.acceptor.observe_ballot(promised);
         }
     }
 
@@ -96,11 +96,11 @@ impl Replica {
     pub(in crate::replica) fn tick_outranked(&mut self, out: &mut Vec<Effect>) {
         if let Role::Leading(leading) = &self.role
             && leading.is_outranked(self.now)
-            && !self.disk.hangs(self.now)
-            && self.may_stand()
+            && !self.disk.is_hanging(self.now)
+            && self.can_campaign()
         {
-            self.follow(out);
-            self.stand(out);
+            self.become_follower(out);
+            self.become_candidate(out);
         }
     }
 }

@@ -3,7 +3,7 @@
 use crate::base::hash::hash64;
 use crate::base::ids::{NodeId, TraceId};
 use crate::base::limits::ENTRY_COST_MAX;
-use crate::collections::fair_queue::{FairQueue, Lane, has_room};
+use crate::collections::fair_queue::{FairQueue, Lane, has_capacity};
 use crate::collections::sequence_map::SequenceMap;
 use crate::entry::EntryBuilder;
 use crate::replica::message::Proposal;
@@ -21,7 +21,7 @@ pub(crate) type LaneAndCost<'a> = &'a dyn Fn(&Bytes) -> (Lane, usize);
 /// metastable failure (Bronson et al. 2021).
 #[derive(Clone, Debug, Default)]
 pub(in crate::replica) struct ProposalQueue {
-    /// The proposals that came since the last [`Self::sort`].
+    /// The proposals that came since the last [`Self::sort_into_lanes`].
     arrived: Vec<(NodeId, Proposal)>,
     /// The others, each with its cost.
     sorted: FairQueue<((NodeId, Proposal), usize)>,
@@ -61,14 +61,14 @@ impl ProposalQueue {
         self.sorted.len()
     }
 
-    /// Keeps a proposal for the next [`Self::sort`].
+    /// Keeps a proposal for the next [`Self::sort_into_lanes`].
     pub(super) fn push(&mut self, from: NodeId, proposal: Proposal) {
         self.arrived.push((from, proposal));
     }
 
     /// Moves the new proposals to their lanes, unless they are queued already. Returns those for which
     /// a queue of `most` has no room.
-    pub(super) fn sort(
+    pub(super) fn sort_into_lanes(
         &mut self,
         lane_and_cost: LaneAndCost<'_>,
         most: usize,
@@ -79,7 +79,7 @@ impl ProposalQueue {
                 continue;
             }
             let (lane, cost) = lane_and_cost(&one.1.command);
-            if has_room(self.sorted.len(), self.sorted.len_of(lane), most) {
+            if has_capacity(self.sorted.len(), self.sorted.lane_len(lane), most) {
                 self.known.insert(&one);
                 self.sorted.push(lane, (one, cost));
             } else {

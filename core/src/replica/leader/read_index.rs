@@ -32,7 +32,7 @@ pub(in crate::replica) struct ReadQueue {
 
 impl ReadQueue {
     /// Drops all reads. The servers that asked repeat them under a new number.
-    pub(in crate::replica) fn forget(&mut self) {
+    pub(in crate::replica) fn clear(&mut self) {
         *self = Self::default();
     }
 
@@ -52,8 +52,8 @@ impl ReadQueue {
 impl Replica {
     /// Begins a linearizable read. [`Effect::ReadAt`] tells when it may be answered. If that does
     /// not come, the caller tries again with another `nonce`.
-    pub fn read(&mut self, nonce: u64, out: &mut Vec<Effect>) {
-        if self.leads_a_quorum() {
+    pub fn begin_read(&mut self, nonce: u64, out: &mut Vec<Effect>) {
+        if self.is_leader_with_quorum() {
             let by = self.config.me();
             self.reads.add(ReadOrigin { by, nonce }, self.bounds.reads);
         } else if let Some(to) = self.leader() {
@@ -62,7 +62,7 @@ impl Replica {
     }
 
     pub(in crate::replica) fn on_read_index(&mut self, from: NodeId, nonce: u64) {
-        if self.leads_a_quorum() {
+        if self.is_leader_with_quorum() {
             self.reads
                 .add(ReadOrigin { by: from, nonce }, self.bounds.reads);
         }
@@ -78,24 +78,28 @@ impl Replica {
         }
         // One round at a time: reads that arrive meanwhile share the next one. If a round is lost,
         // the next regular ping replaces it.
-        if !self.reads.waiting.is_empty() && !self.rounds.due(self.now) {
+        if !self.reads.waiting.is_empty() && !self.rounds.is_due(self.now) {
             return;
         }
-        let (slot, round) = (leading.commit(), self.rounds.round() + 1);
+        let (slot, round) = (leading.commit_slot(), self.rounds.round() + 1);
         let fresh = core::mem::take(&mut self.reads.fresh);
         let waiting = fresh
             .into_iter()
             .map(|asked| PendingRead { round, slot, asked });
         self.reads.waiting.extend(waiting);
-        self.start_round(out);
+        self.start_ping_round(out);
     }
 
-    pub(in crate::replica) fn release_reads(&mut self, confirmed: u64, out: &mut Vec<Effect>) {
+    pub(in crate::replica) fn answer_confirmed_reads(
+        &mut self,
+        confirmed: u64,
+        out: &mut Vec<Effect>,
+    ) {
         let now = self.now;
         let Role::Leading(leading) = &mut self.role else {
             return;
         };
-        let stamp = leading.stamp(now);
+        let stamp = leading.agreed_time(now);
         let is_confirmed = |read: &mut PendingRead| read.round <= confirmed;
         while let Some(PendingRead { slot, asked, .. }) =
             self.reads.waiting.pop_front_if(is_confirmed)

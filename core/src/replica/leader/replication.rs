@@ -20,7 +20,7 @@ const IN_FLIGHT_MAX: usize = 16;
 const IN_FLIGHT_AT_FIRST: usize = 1;
 /// How long a follower may answer pings without acknowledging anything, before the leader assumes
 /// that an accept was lost.
-const STALLED: Duration = Duration::from_millis(120);
+const RESEND_AFTER: Duration = Duration::from_millis(120);
 
 /// A follower's progress, as the leader knows it.
 #[derive(Clone, Debug, Default)]
@@ -50,13 +50,13 @@ impl LeaderState {
         (!progress.reverted).then(|| last.saturating_sub(progress.acked.get()))
     }
 
-    fn peer_restarted(&mut self, peer: NodeId) {
+    fn on_peer_restarted(&mut self, peer: NodeId) {
         if let Some(progress) = self.progress.get_mut(&peer) {
             progress.acked_before = progress.acked_before.max(progress.acked);
             progress.acked = Slot::new(0);
             progress.in_flight.clear();
-            self.clock.forget(peer);
-            self.clocks.forget(peer);
+            self.clock.forget_voter(peer);
+            self.clocks.forget_peer(peer);
         }
     }
 
@@ -89,7 +89,7 @@ impl Replica {
         if leading.ballot != ballot || upto >= leading.next {
             return; // about another ballot, whose slots may hold other values
         }
-        if let Some(report) = progress.reverts(from, upto) {
+        if let Some(report) = progress.detect_data_loss(from, upto) {
             return out.push(report);
         }
         if upto > progress.acked {
@@ -123,7 +123,7 @@ impl Replica {
         for (peer, progress) in &mut leading.progress {
             while progress.next < next && progress.in_flight.len() < in_flight_max {
                 let first = progress.next;
-                let entries = gather(&self.log, first, next, self.bounds.batch_bytes);
+                let entries = collect_entries(&self.log, first, next, self.bounds.batch_bytes);
                 let Some(count) = u64::try_from(entries.len()).ok().filter(|count| *count > 0)
                 else {
                     break; // no longer in memory: the follower catches up from the log
@@ -141,14 +141,19 @@ impl Replica {
     }
 
     /// Sends entries to a follower again that lacks those from `want` on.
-    pub(in crate::replica) fn rewind(&mut self, from: NodeId, want: Slot, out: &mut Vec<Effect>) {
+    pub(in crate::replica) fn rewind_follower(
+        &mut self,
+        from: NodeId,
+        want: Slot,
+        out: &mut Vec<Effect>,
+    ) {
         let Role::Leading(leading) = &mut self.role else {
             return;
         };
         let Some(progress) = leading.progress.get_mut(&from) else {
             return;
         };
-        if let Some(report) = progress.reverts(from, want.before()) {
+        if let Some(report) = progress.detect_data_loss(from, want.before()) {
             return out.push(report);
         }
         leading.resend(from, want);
@@ -165,7 +170,7 @@ impl Replica {
         };
         if progress.acked.next() >= leading.next {
             progress.moved_at = self.now;
-        } else if self.now.since(progress.moved_at) >= STALLED {
+        } else if self.now.since(progress.moved_at) >= RESEND_AFTER {
             progress.moved_at = self.now;
             let peer = self.peers.get(&from);
             if peer.is_some_and(|peer| peer.fitness.space == DiskSpace::Full) {
@@ -179,17 +184,17 @@ impl Replica {
 
     /// Handles the restart of a peer. What it acknowledged earlier must still be there, and the
     /// parts of an incomplete promise are dropped.
-    pub(in crate::replica) fn peer_restarted(&mut self, peer: NodeId) {
+    pub(in crate::replica) fn on_peer_restarted(&mut self, peer: NodeId) {
         match &mut self.role {
-            Role::Leading(leading) => leading.peer_restarted(peer),
-            Role::Preparing(preparing) => preparing.forget(peer),
+            Role::Leading(leading) => leading.on_peer_restarted(peer),
+            Role::Preparing(preparing) => preparing.forget_voter(peer),
             Role::Following | Role::Polling(_) => {}
         }
     }
 }
 
 impl FollowerProgress {
-    pub(super) fn from(next: Slot) -> Self {
+    pub(super) fn starting_at(next: Slot) -> Self {
         Self {
             next,
             ..Self::default()
@@ -198,7 +203,7 @@ impl FollowerProgress {
 
     /// The report for the host if the follower's disk lost data: after a restart it has less than
     /// it had acknowledged (rule 7).
-    fn reverts(&mut self, peer: NodeId, upto: Slot) -> Option<Effect> {
+    fn detect_data_loss(&mut self, peer: NodeId, upto: Slot) -> Option<Effect> {
         if upto < self.acked_before {
             self.reverted = true;
         } else {
@@ -211,7 +216,7 @@ impl FollowerProgress {
 }
 
 /// Consecutive entries from `first` on, as many as fit one message.
-fn gather(log: &MemoryLog, first: Slot, next: Slot, bytes_max: usize) -> Vec<Entry> {
+fn collect_entries(log: &MemoryLog, first: Slot, next: Slot, bytes_max: usize) -> Vec<Entry> {
     let mut entries = Vec::new();
     let (mut slot, mut bytes) = (first, 0);
     while slot < next

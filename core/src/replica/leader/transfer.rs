@@ -18,7 +18,7 @@ mod leader_history;
 pub(in crate::replica) use leader_history::LeaderHistory;
 
 use crate::base::ids::{Ballot, NodeId};
-use crate::base::limits::{DISK_PATIENCE, ELECTION_TIMEOUT, OPEN_SLOTS_MAX, PING_INTERVAL};
+use crate::base::limits::{DISK_TIMEOUT, ELECTION_TIMEOUT, OPEN_SLOTS_MAX, PING_INTERVAL};
 use crate::base::time::HostTime;
 use crate::replica::fitness::DiskSpace;
 use crate::replica::message::Message;
@@ -28,14 +28,14 @@ use core::cmp::Reverse;
 use core::time::Duration;
 
 /// How long a leader waits for its successor to take over. Proposals wait as long.
-const PATIENCE: Duration = ELECTION_TIMEOUT.saturating_mul(2);
+const TAKE_OVER_TIMEOUT: Duration = ELECTION_TIMEOUT.saturating_mul(2);
 /// For so many of its syncs more a leader waits for a successor that stands. A promise takes four.
-const STANDING_SYNCS: u32 = 8;
+const SUCCESSOR_SYNCS: u32 = 8;
 /// How long a leader leads, or waits after a failed transfer, before it looks for a better one.
 /// Clients should not be redirected because of a short disturbance.
-pub(in crate::replica) const SETTLE: Duration = Duration::from_secs(5);
-/// Like [`SETTLE`], if the reason for a transfer is urgent.
-const SETTLE_URGENT: Duration = Duration::from_millis(500);
+pub(in crate::replica) const TRANSFER_COOLDOWN: Duration = Duration::from_secs(5);
+/// Like [`TRANSFER_COOLDOWN`], if the reason for a transfer is urgent.
+const TRANSFER_COOLDOWN_URGENT: Duration = Duration::from_millis(500);
 
 /// The reason for a leader transfer.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -69,17 +69,17 @@ impl Replica {
     /// the leader.
     pub fn on_hand_over(&mut self, now: HostTime, to: Option<NodeId>, out: &mut Vec<Effect>) {
         self.now = self.now.max(now);
-        if self.leads() {
+        if self.is_leader() {
             let found = match to {
                 // A server that drains would give the lead back at once.
                 Some(to) => {
                     let mut successors = self.successors();
-                    successors.find(|(node, _)| *node == to && !self.config.drains(to))
+                    successors.find(|(node, _)| *node == to && !self.config.is_draining(to))
                 }
-                None => self.best(|_| true),
+                None => self.best_successor(|_| true),
             };
             match found.map(|(node, _)| node) {
-                Some(successor) => self.hand_over(successor, TransferReason::Asked, out),
+                Some(successor) => self.begin_hand_over(successor, TransferReason::Asked, out),
                 None => out.push(Effect::KeepsLeading { to }),
             }
         } else if let Some(leader) = self.leader() {
@@ -92,9 +92,9 @@ impl Replica {
     pub fn on_stop(&mut self, now: HostTime, out: &mut Vec<Effect>) {
         self.now = self.now.max(now);
         self.stops = true;
-        if self.leads() {
-            match self.last_successor() {
-                Some(successor) => self.hand_over(successor, TransferReason::Stops, out),
+        if self.is_leader() {
+            match self.fallback_successor() {
+                Some(successor) => self.begin_hand_over(successor, TransferReason::Stops, out),
                 None => out.push(Effect::KeepsLeading { to: None }),
             }
         }
@@ -107,12 +107,12 @@ impl Replica {
         let Role::Leading(leading) = &mut self.role else {
             return;
         };
-        let off = leading.clocks.judge(me, now);
+        let off = leading.clocks.find_skewed_clocks(me, now);
         let is_mine = off.iter().any(|(node, _)| *node == me);
         let off = off.into_iter();
         out.extend(off.map(|(node, ahead_ms)| Effect::ClockOff { node, ahead_ms }));
-        if is_mine && let Some((successor, _)) = self.best(|_| true) {
-            self.hand_over(successor, TransferReason::Clock, out);
+        if is_mine && let Some((successor, _)) = self.best_successor(|_| true) {
+            self.begin_hand_over(successor, TransferReason::Clock, out);
         }
     }
 
@@ -126,20 +126,20 @@ impl Replica {
 
     /// Whether `node` is in the preferred location for the leader, does not drain, and did not fail
     /// as leader lately.
-    pub(in crate::replica) fn prefers(&self, node: NodeId) -> bool {
-        let may_stay =
-            !self.config.drains(node) && !self.leader_history.failed_lately(node, self.now);
-        self.config.prefers(node) && may_stay
+    pub(in crate::replica) fn is_preferred_leader(&self, node: NodeId) -> bool {
+        let may_stay = !self.config.is_draining(node)
+            && !self.leader_history.has_failed_recently(node, self.now);
+        self.config.is_preferred_leader(node) && may_stay
     }
 
     /// The best successor that `suits` and does not drain.
-    fn best(&self, suits: impl Fn(&Peer) -> bool) -> Option<(NodeId, &Peer)> {
+    fn best_successor(&self, suits: impl Fn(&Peer) -> bool) -> Option<(NodeId, &Peer)> {
         let successors = self.successors();
         let successors =
-            successors.filter(|(node, peer)| !self.config.drains(*node) && suits(peer));
+            successors.filter(|(node, peer)| !self.config.is_draining(*node) && suits(peer));
         successors.max_by_key(|(node, peer)| {
-            let stands = self.prefers(*node);
-            let failed = self.leader_history.failed_lately(*node, self.now);
+            let stands = self.is_preferred_leader(*node);
+            let failed = self.leader_history.has_failed_recently(*node, self.now);
             (
                 !failed,
                 stands,
@@ -151,54 +151,61 @@ impl Replica {
 
     /// The best successor, or a draining one if there is no other. A working leader matters more
     /// than draining.
-    fn last_successor(&self) -> Option<NodeId> {
-        let best = self.best(|_| true).map(|(successor, _)| successor);
+    fn fallback_successor(&self) -> Option<NodeId> {
+        let best = self
+            .best_successor(|_| true)
+            .map(|(successor, _)| successor);
         best.or_else(|| self.successors().next().map(|(successor, _)| successor))
     }
 
-    fn hand_over(&mut self, to: NodeId, why: TransferReason, out: &mut Vec<Effect>) {
-        let until = self.now.plus(PATIENCE);
+    fn begin_hand_over(&mut self, to: NodeId, why: TransferReason, out: &mut Vec<Effect>) {
+        let until = self.now.plus(TAKE_OVER_TIMEOUT);
         let Role::Leading(leading) = &mut self.role else {
             return;
         };
-        leading.hand_over_after = until.plus(SETTLE);
+        leading.hand_over_after = until.plus(TRANSFER_COOLDOWN);
         if leading.hand_over.is_none() {
             leading.hand_over = Some(LeaderTransfer {
                 to,
                 until,
                 told_at: None,
             });
-            self.leader_history.hand_over(to, leading.ballot());
+            self.leader_history.on_hand_over(to, leading.ballot());
             out.push(Effect::HandingOver { to, why });
         }
     }
 
-    fn watch_leadership(&mut self) {
-        let (known, alive) = (self.election.freshest().ballot, self.leader().is_some());
+    fn update_leader_history(&mut self) {
+        let (known, alive) = (
+            self.election.freshest_beat().ballot,
+            self.leader().is_some(),
+        );
         let config = &self.config;
         let yields = |before, after| {
-            let is_nearer = config.prefers(after) && !config.prefers(before);
-            is_nearer || config.drains(before) && !config.drains(after)
+            let is_nearer =
+                config.is_preferred_leader(after) && !config.is_preferred_leader(before);
+            is_nearer || config.is_draining(before) && !config.is_draining(after)
         };
-        self.leader_history.watch(known, alive, yields, self.now);
+        self.leader_history
+            .observe_leader(known, alive, yields, self.now);
     }
 
     /// The additional time for a successor that stands. It sends no prepare before its own promise is
     /// durable, and a leader that went on meanwhile would compete with it (rule 48).
-    fn time_for_promise(&self) -> Option<Duration> {
+    fn successor_extra_time(&self) -> Option<Duration> {
         let leading = self.role.leading()?;
         let to = leading.hand_over?.to;
-        let peer = self.peers.get(&to).filter(|peer| self.hears(peer))?;
+        let peer = self.peers.get(&to).filter(|peer| self.is_reachable(peer))?;
         let stands = peer.promised.node == to && peer.promised > leading.ballot();
         let sync = Duration::from_micros(peer.fitness.disk_us.into());
-        stands.then(|| DISK_PATIENCE.min(sync * STANDING_SYNCS))
+        stands.then(|| DISK_TIMEOUT.min(sync * SUCCESSOR_SYNCS))
     }
 
     /// Gives up a transfer that took too long, and looks for a better leader.
     pub(in crate::replica) fn tick_hand_over(&mut self, out: &mut Vec<Effect>) {
         let now = self.now;
-        self.watch_leadership();
-        let extension = self.time_for_promise().unwrap_or_default();
+        self.update_leader_history();
+        let extension = self.successor_extra_time().unwrap_or_default();
         let Role::Leading(leading) = &mut self.role else {
             return;
         };
@@ -206,25 +213,25 @@ impl Replica {
             && now >= until.plus(extension)
         {
             leading.hand_over = None;
-            self.leader_history.fail(to, now);
+            self.leader_history.record_failure(to, now);
             out.push(Effect::KeepsLeading { to: Some(to) });
         }
         let settled = now >= leading.hand_over_after;
-        let urgent = now >= leading.since.plus(SETTLE_URGENT)
-            && leading.hand_over_after == leading.since.plus(SETTLE);
-        let is_busy = leading.hand_over.is_some() || leading.ending.holds();
+        let urgent = now >= leading.since.plus(TRANSFER_COOLDOWN_URGENT)
+            && leading.hand_over_after == leading.since.plus(TRANSFER_COOLDOWN);
+        let is_busy = leading.hand_over.is_some() || leading.ending.is_holding_proposals();
         if is_busy || !leading.has_started() || !(settled || urgent) {
             return;
         }
-        if let Some((successor, why)) = self.better_leader(settled) {
-            self.hand_over(successor, why, out);
+        if let Some((successor, why)) = self.find_better_leader(settled) {
+            self.begin_hand_over(successor, why, out);
         }
     }
 
-    fn better_leader(&self, settled: bool) -> Option<(NodeId, TransferReason)> {
+    fn find_better_leader(&self, settled: bool) -> Option<(NodeId, TransferReason)> {
         let mine = self.fitness();
         if (self.stops || mine.space != DiskSpace::Enough)
-            && let Some(successor) = self.last_successor()
+            && let Some(successor) = self.fallback_successor()
         {
             let why = if self.stops {
                 TransferReason::Stops
@@ -233,23 +240,26 @@ impl Replica {
             };
             return Some((successor, why));
         }
-        if self.config.drains(self.config.me())
-            && let Some((successor, _)) = self.best(|_| true)
-            && (settled || !self.leader_history.failed_lately(successor, self.now))
+        if self.config.is_draining(self.config.me())
+            && let Some((successor, _)) = self.best_successor(|_| true)
+            && (settled || !self.leader_history.has_failed_recently(successor, self.now))
         {
             return Some((successor, TransferReason::Drains));
         }
-        let faster = |peer: &Peer| mine.is_slow_beside(peer.fitness);
+        let faster = |peer: &Peer| mine.is_much_slower_than(peer.fitness);
         // If all disks become slow together, the last pongs do not show it yet. So the successor must
         // have stored what this disk hangs on.
-        let needs_proof = self.disk.writes_very_slowly(self.now);
-        if let Some((successor, _)) = self.best(faster)
+        let needs_proof = self.disk.has_write_hang(self.now);
+        if let Some((successor, _)) = self.best_successor(faster)
             && (!needs_proof || self.role.leading()?.lag(successor) == Some(0))
         {
             return Some((successor, TransferReason::Disk));
         }
-        let best = self.best(|peer| !peer.fitness.is_slow_beside(mine))?.0;
-        let is_nearer = self.prefers(best) && !self.prefers(self.config.me());
+        let best = self
+            .best_successor(|peer| !peer.fitness.is_much_slower_than(mine))?
+            .0;
+        let is_nearer =
+            self.is_preferred_leader(best) && !self.is_preferred_leader(self.config.me());
         (settled && is_nearer).then_some((best, TransferReason::Location))
     }
 
@@ -283,15 +293,15 @@ impl Replica {
         out: &mut Vec<Effect>,
     ) {
         let is_leader = ballot.node == from
-            && ballot == self.election.freshest().ballot
+            && ballot == self.election.freshest_beat().ballot
             && ballot == self.acceptor.promised();
         let is_free = match self.role {
             Role::Following | Role::Polling(_) => true,
             Role::Preparing(_) | Role::Leading(_) => false,
         };
-        let is_able = self.fitness().is_fit() && self.may_stand();
+        let is_able = self.fitness().is_fit() && self.can_campaign();
         if is_leader && is_free && is_able {
-            self.stand(out);
+            self.become_candidate(out);
         }
     }
 }

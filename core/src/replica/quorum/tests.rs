@@ -28,23 +28,28 @@ fn report(slot: u64, round: u64, text: &str) -> AcceptedReport {
     }
 }
 
-fn whole(decided: u64, reports: Vec<AcceptedReport>) -> PromisePart {
-    piece(1, None, decided, reports)
+fn whole_promise(decided: u64, reports: Vec<AcceptedReport>) -> PromisePart {
+    promise_part(1, None, decided, reports)
 }
 
-fn heard(round: u64, stamp: u64) -> ObservedTime {
+fn observed_time(round: u64, stamp: u64) -> ObservedTime {
     ObservedTime {
         ballot: ballot(round),
         stamp: ClusterTime::from_nanos(stamp),
     }
 }
 
-fn piece(first: u64, next: Option<u64>, decided: u64, reports: Vec<AcceptedReport>) -> PromisePart {
+fn promise_part(
+    first: u64,
+    next: Option<u64>,
+    decided: u64,
+    reports: Vec<AcceptedReport>,
+) -> PromisePart {
     PromisePart {
         first: Slot::new(first),
         next: next.map(Slot::new),
         decided: Slot::new(decided),
-        heard: heard(1, 3),
+        heard: observed_time(1, 3),
         started: LeadershipStart::default(),
         reports,
     }
@@ -54,12 +59,12 @@ fn tally() -> PromiseTally {
     PromiseTally::new(ballot(9), 2, Slot::new(1))
 }
 
-fn closed(pieces: Vec<(u64, PromisePart)>) -> Option<PromiseQuorum> {
+fn quorum_of(pieces: Vec<(u64, PromisePart)>) -> Option<PromiseQuorum> {
     let mut tally = tally();
     for (node, piece) in pieces {
-        tally.count(NodeId::new(node), piece);
+        tally.add_part(NodeId::new(node), piece);
     }
-    tally.close().ok()
+    tally.try_into_quorum().ok()
 }
 
 fn text_of(entry: &Entry) -> String {
@@ -71,28 +76,47 @@ fn text_of(entry: &Entry) -> String {
 
 #[test]
 fn one_voter_twice_is_no_quorum() {
-    assert!(closed(vec![(1, whole(0, vec![])), (1, whole(0, vec![]))]).is_none());
-    assert!(closed(vec![(1, whole(0, vec![])), (2, whole(0, vec![]))]).is_some());
+    assert!(
+        quorum_of(vec![
+            (1, whole_promise(0, vec![])),
+            (1, whole_promise(0, vec![]))
+        ])
+        .is_none()
+    );
+    assert!(
+        quorum_of(vec![
+            (1, whole_promise(0, vec![])),
+            (2, whole_promise(0, vec![]))
+        ])
+        .is_some()
+    );
 }
 
 #[test]
 fn half_a_promise_is_none() {
-    let first = piece(1, Some(2), 0, vec![report(1, 1, "a")]);
-    let last = piece(2, None, 0, vec![report(2, 1, "b")]);
-    assert!(closed(vec![(1, whole(0, vec![])), (2, first.clone())]).is_none());
-    assert!(closed(vec![(1, whole(0, vec![])), (2, last.clone())]).is_none());
-    let chosen = closed(vec![(1, whole(0, vec![])), (2, last), (2, first)]).unwrap();
+    let first = promise_part(1, Some(2), 0, vec![report(1, 1, "a")]);
+    let last = promise_part(2, None, 0, vec![report(2, 1, "b")]);
+    assert!(quorum_of(vec![(1, whole_promise(0, vec![])), (2, first.clone())]).is_none());
+    assert!(quorum_of(vec![(1, whole_promise(0, vec![])), (2, last.clone())]).is_none());
+    let chosen = quorum_of(vec![(1, whole_promise(0, vec![])), (2, last), (2, first)]).unwrap();
     assert_eq!(chosen.chosen().len(), 2);
 }
 
 /// A promise says which slots were decided in between. No other slot may be missing.
 #[test]
 fn parts_cover_every_slot_whatever_was_decided_in_between() {
-    let old = piece(11, Some(12), 10, vec![report(11, 1, "a")]);
-    let far = piece(17, None, 15, vec![report(17, 1, "b")]);
-    assert!(closed(vec![(1, whole(0, vec![])), (2, old.clone()), (2, far)]).is_none());
-    let near = piece(16, None, 15, vec![report(16, 1, "b")]);
-    let chosen = closed(vec![(1, whole(0, vec![])), (2, old), (2, near)]).unwrap();
+    let old = promise_part(11, Some(12), 10, vec![report(11, 1, "a")]);
+    let far = promise_part(17, None, 15, vec![report(17, 1, "b")]);
+    assert!(
+        quorum_of(vec![
+            (1, whole_promise(0, vec![])),
+            (2, old.clone()),
+            (2, far)
+        ])
+        .is_none()
+    );
+    let near = promise_part(16, None, 15, vec![report(16, 1, "b")]);
+    let chosen = quorum_of(vec![(1, whole_promise(0, vec![])), (2, old), (2, near)]).unwrap();
     assert_eq!(
         (chosen.base(), chosen.last()),
         (Slot::new(15), Slot::new(16))
@@ -103,38 +127,44 @@ fn parts_cover_every_slot_whatever_was_decided_in_between() {
 fn what_is_missing_is_told_and_what_was_told_is_no_news() {
     let mut tally = tally();
     let voter = NodeId::new(2);
-    let missing = |tally: &PromiseTally| tally.missing(voter).map(Slot::get);
+    let missing = |tally: &PromiseTally| tally.first_missing_slot(voter).map(Slot::get);
     assert_eq!(missing(&tally), Some(1));
     assert!(
-        !tally.count(voter, piece(4, Some(6), 0, vec![])),
+        !tally.add_part(voter, promise_part(4, Some(6), 0, vec![])),
         "behind a hole"
     );
     assert_eq!(missing(&tally), Some(1));
-    assert!(tally.count(voter, piece(1, Some(4), 0, vec![])));
+    assert!(tally.add_part(voter, promise_part(1, Some(4), 0, vec![])));
     assert_eq!(missing(&tally), Some(6));
-    assert!(!tally.count(voter, piece(1, Some(4), 0, vec![])), "twice");
-    assert!(!tally.count(voter, piece(1, Some(2), 0, vec![])), "less");
+    assert!(
+        !tally.add_part(voter, promise_part(1, Some(4), 0, vec![])),
+        "twice"
+    );
+    assert!(
+        !tally.add_part(voter, promise_part(1, Some(2), 0, vec![])),
+        "less"
+    );
     assert_eq!(missing(&tally), Some(6));
-    assert!(tally.count(voter, piece(6, None, 0, vec![])));
+    assert!(tally.add_part(voter, promise_part(6, None, 0, vec![])));
     assert_eq!(missing(&tally), None);
-    tally.forget(voter);
+    tally.forget_voter(voter);
     assert_eq!(missing(&tally), Some(1));
 }
 
 #[test]
 fn the_highest_ballot_wins_and_not_the_longest_log() {
-    let longest = whole(0, vec![report(1, 1, "old"), report(2, 1, "old too")]);
-    let highest = whole(0, vec![report(1, 2, "new")]);
-    let chosen = closed(vec![(1, longest), (2, highest)]).unwrap();
+    let longest = whole_promise(0, vec![report(1, 1, "old"), report(2, 1, "old too")]);
+    let highest = whole_promise(0, vec![report(1, 2, "new")]);
+    let chosen = quorum_of(vec![(1, longest), (2, highest)]).unwrap();
     let texts: Vec<String> = chosen.chosen().iter().map(text_of).collect();
     assert_eq!(texts, ["new", "old too"]);
 }
 
 #[test]
 fn a_hole_is_filled_with_nothing() {
-    let chosen = closed(vec![
-        (1, whole(0, vec![report(2, 1, "b")])),
-        (2, whole(0, vec![])),
+    let chosen = quorum_of(vec![
+        (1, whole_promise(0, vec![report(2, 1, "b")])),
+        (2, whole_promise(0, vec![])),
     ]);
     let chosen = chosen.unwrap();
     let kinds: Vec<EntryKind> = chosen.chosen().iter().map(Entry::kind).collect();
@@ -145,22 +175,22 @@ fn a_hole_is_filled_with_nothing() {
 /// another voter does not report them either.
 #[test]
 fn nothing_is_proposed_at_or_below_what_any_promiser_decided() {
-    let behind = whole(100, vec![report(101, 1, "x")]);
-    let ahead = whole(128, vec![report(129, 2, "y")]);
-    let chosen = closed(vec![(1, behind), (2, ahead)]).unwrap();
+    let behind = whole_promise(100, vec![report(101, 1, "x")]);
+    let ahead = whole_promise(128, vec![report(129, 2, "y")]);
+    let chosen = quorum_of(vec![(1, behind), (2, ahead)]).unwrap();
     assert_eq!(chosen.base(), Slot::new(128));
-    assert_eq!(chosen.richest(), Some(NodeId::new(2)));
+    assert_eq!(chosen.most_complete_voter(), Some(NodeId::new(2)));
     assert_eq!(chosen.chosen().len(), 1);
 }
 
 #[test]
 fn agreed_time_begins_where_a_voter_heard_it_last() {
-    let chosen = closed(vec![
-        (1, whole(0, vec![report(1, 1, "a")])),
-        (2, whole(0, vec![])),
+    let chosen = quorum_of(vec![
+        (1, whole_promise(0, vec![report(1, 1, "a")])),
+        (2, whole_promise(0, vec![])),
     ]);
     assert_eq!(
-        chosen.unwrap().stamp(),
+        chosen.unwrap().start_time(),
         ClusterTime::from_nanos(5),
         "the entry's, above the promises'"
     );
@@ -171,15 +201,15 @@ fn agreed_time_begins_where_a_voter_heard_it_last() {
 #[test]
 fn of_two_leaders_time_the_later_ballots_counts() {
     let deposed = PromisePart {
-        heard: heard(1, 900),
-        ..whole(0, vec![])
+        heard: observed_time(1, 900),
+        ..whole_promise(0, vec![])
     };
     let later = PromisePart {
-        heard: heard(2, 700),
-        ..whole(0, vec![])
+        heard: observed_time(2, 700),
+        ..whole_promise(0, vec![])
     };
-    let chosen = closed(vec![(1, deposed), (2, later)]).unwrap();
-    assert_eq!(chosen.stamp(), ClusterTime::from_nanos(700));
+    let chosen = quorum_of(vec![(1, deposed), (2, later)]).unwrap();
+    assert_eq!(chosen.start_time(), ClusterTime::from_nanos(700));
 }
 
 /// A leader that was cut off wrote two entries alone. The next leader started at the slot of the
@@ -187,15 +217,15 @@ fn of_two_leaders_time_the_later_ballots_counts() {
 #[test]
 fn what_a_deposed_leader_wrote_above_the_next_ones_start_is_void() {
     let two = |started: u64| {
-        let deposed = whole(4, vec![report(5, 1, "alone"), report(6, 1, "alone too")]);
+        let deposed = whole_promise(4, vec![report(5, 1, "alone"), report(6, 1, "alone too")]);
         let later = PromisePart {
             started: LeadershipStart {
                 ballot: ballot(2),
                 slot: Slot::new(started),
             },
-            ..whole(4, vec![report(5, 2, "start")])
+            ..whole_promise(4, vec![report(5, 2, "start")])
         };
-        let chosen = closed(vec![(1, deposed), (2, later)]).unwrap();
+        let chosen = quorum_of(vec![(1, deposed), (2, later)]).unwrap();
         let texts: Vec<String> = chosen.chosen().iter().map(text_of).collect();
         (texts, chosen.last().get())
     };
@@ -210,9 +240,9 @@ fn what_a_deposed_leader_wrote_above_the_next_ones_start_is_void() {
     };
     let decided = PromisePart {
         started,
-        ..whole(4, vec![report(5, 9, "decided")])
+        ..whole_promise(4, vec![report(5, 9, "decided")])
     };
-    let chosen = closed(vec![(1, decided), (2, whole(4, vec![]))]).unwrap();
+    let chosen = quorum_of(vec![(1, decided), (2, whole_promise(4, vec![]))]).unwrap();
     assert_eq!(chosen.last(), Slot::new(5));
     // The leader found the second entry, and proposed both again.
     let both = vec!["start".into(), "alone too".into()];
@@ -229,10 +259,10 @@ proptest! {
         let reports = |found: &[(u64, u64)]| {
             found.iter().map(|(slot, round)| report(*slot, *round, "v")).collect::<Vec<_>>()
         };
-        let a = (1, whole(decided.0, reports(&one)));
-        let b = (2, whole(decided.1, reports(&two)));
-        let ab = closed(vec![a.clone(), b.clone()]).unwrap();
-        let ba = closed(vec![b, a]).unwrap();
+        let a = (1, whole_promise(decided.0, reports(&one)));
+        let b = (2, whole_promise(decided.1, reports(&two)));
+        let ab = quorum_of(vec![a.clone(), b.clone()]).unwrap();
+        let ba = quorum_of(vec![b, a]).unwrap();
         prop_assert_eq!(ab.base(), ba.base());
         prop_assert_eq!(ab.chosen(), ba.chosen());
         prop_assert_eq!(ab.base(), Slot::new(decided.0.max(decided.1)));
@@ -241,7 +271,7 @@ proptest! {
     #[test]
     fn reached_is_what_so_many_have(mut values in prop::collection::vec(0..9_u64, 1..8), quorum in 1..8_usize) {
         let all = values.clone();
-        let level = reached(&mut values, quorum);
+        let level = quorum_value(&mut values, quorum);
         let have = all.iter().filter(|value| **value >= level).count();
         prop_assert!(have >= quorum.min(all.len()) || level == 0);
         prop_assert!(all.iter().filter(|value| **value > level).count() < quorum);
@@ -253,14 +283,17 @@ proptest! {
 #[test]
 fn parts_of_two_starts_of_a_voter_do_not_mix() {
     let mut tally = tally();
-    tally.count(NodeId::new(1), whole(0, vec![]));
-    tally.count(NodeId::new(2), piece(2, None, 0, vec![report(6, 2, "f")]));
-    tally.forget(NodeId::new(2));
-    tally.count(
+    tally.add_part(NodeId::new(1), whole_promise(0, vec![]));
+    tally.add_part(
         NodeId::new(2),
-        piece(1, Some(2), 0, vec![report(1, 1, "a")]),
+        promise_part(2, None, 0, vec![report(6, 2, "f")]),
     );
-    assert!(tally.close().is_err());
+    tally.forget_voter(NodeId::new(2));
+    tally.add_part(
+        NodeId::new(2),
+        promise_part(1, Some(2), 0, vec![report(1, 1, "a")]),
+    );
+    assert!(tally.try_into_quorum().is_err());
 }
 
 /// What an earlier leader left above a stop-sign is void (rule 28).
@@ -280,8 +313,8 @@ fn phase_1_ends_at_a_stop_sign() {
         entry: sign,
         ..report(1, 2, "")
     };
-    let left = whole(0, vec![stopped, report(2, 1, "left")]);
-    let chosen = closed(vec![(1, left), (2, whole(0, vec![]))]).unwrap();
+    let left = whole_promise(0, vec![stopped, report(2, 1, "left")]);
+    let chosen = quorum_of(vec![(1, left), (2, whole_promise(0, vec![]))]).unwrap();
     assert_eq!(chosen.chosen().len(), 1);
     assert_eq!(chosen.chosen()[0].kind(), EntryKind::Stop);
 }

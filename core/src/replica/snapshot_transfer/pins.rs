@@ -6,7 +6,7 @@
 //! number of newer snapshots instead of a time, because the cost is log, which grows with the load.
 
 use crate::base::ids::{NodeId, Slot, SnapshotId};
-use crate::base::limits::{PIN_NEWER_MAX, PIN_PATIENCE};
+use crate::base::limits::{PIN_NEWER_MAX, PIN_TIMEOUT};
 use crate::base::time::HostTime;
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -28,7 +28,13 @@ pub(super) struct SnapshotPins(BTreeMap<NodeId, SnapshotPin>);
 
 impl SnapshotPins {
     /// Notes that `peer` asks for a chunk of a snapshot that this server has.
-    pub(super) fn on_get(&mut self, peer: NodeId, id: SnapshotId, chunks: u32, now: HostTime) {
+    pub(super) fn on_chunk_requested(
+        &mut self,
+        peer: NodeId,
+        id: SnapshotId,
+        chunks: u32,
+        now: HostTime,
+    ) {
         let newer = self.0.get(&peer).filter(|pin| pin.id == id);
         let newer = newer.map_or(0, |pin| pin.newer);
         let asked_at = now;
@@ -53,7 +59,7 @@ impl SnapshotPins {
 
     /// Counts a newer snapshot, and releases those that were kept for too many. A slow peer must
     /// not fill the disk.
-    pub(super) fn on_newer(&mut self) {
+    pub(super) fn on_newer_snapshot(&mut self) {
         for pin in self.0.values_mut() {
             pin.newer = pin.newer.saturating_add(1);
         }
@@ -62,7 +68,7 @@ impl SnapshotPins {
 
     /// Releases snapshots that no peer has asked for lately.
     pub(super) fn expire(&mut self, now: HostTime) {
-        let is_wanted = |pin: &SnapshotPin| now.since(pin.asked_at) < PIN_PATIENCE;
+        let is_wanted = |pin: &SnapshotPin| now.since(pin.asked_at) < PIN_TIMEOUT;
         self.0.retain(|_, pin| is_wanted(pin));
     }
 
@@ -71,12 +77,12 @@ impl SnapshotPins {
         self.0.clear();
     }
 
-    pub(super) fn lose(&mut self, id: SnapshotId) {
+    pub(super) fn on_snapshot_lost(&mut self, id: SnapshotId) {
         self.0.retain(|_, pin| pin.id != id);
     }
 
     /// The number of chunks of the snapshot, if a peer is fetching it.
-    pub(super) fn chunks(&self, id: SnapshotId) -> Option<u32> {
+    pub(super) fn chunk_count(&self, id: SnapshotId) -> Option<u32> {
         let mut pins = self.0.values();
         pins.find(|pin| pin.id == id).map(|pin| pin.chunks)
     }

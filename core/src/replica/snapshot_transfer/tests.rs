@@ -45,7 +45,7 @@ fn replica(me: u64, decided: u64) -> Replica {
     Replica::boot(config, recovered, Seed::new(me), Bytes::new(), at_ms(0))
 }
 
-fn hear(to: &mut Replica, ms: u64, from: u64, message: Message) -> Vec<Effect> {
+fn receive(to: &mut Replica, ms: u64, from: u64, message: Message) -> Vec<Effect> {
     let mut out = Vec::new();
     to.on_message(at_ms(ms), node(from), Boot::new(1), message, &mut out);
     out
@@ -67,7 +67,7 @@ fn chunk(id: SnapshotId, index: u32) -> Message {
 }
 
 /// The requested chunks, with the server that was asked for each.
-fn asked(effects: &[Effect]) -> Vec<(u64, u32)> {
+fn requested_chunks(effects: &[Effect]) -> Vec<(u64, u32)> {
     let asked = effects.iter().filter_map(|effect| match effect {
         Effect::Send {
             to,
@@ -79,7 +79,7 @@ fn asked(effects: &[Effect]) -> Vec<(u64, u32)> {
     asked.collect()
 }
 
-fn received(effects: &[Effect]) -> Vec<u32> {
+fn received_chunks(effects: &[Effect]) -> Vec<u32> {
     let received = effects.iter().filter_map(|effect| match effect {
         Effect::Receive(chunk) => Some(chunk.index),
         _ => None,
@@ -90,18 +90,21 @@ fn received(effects: &[Effect]) -> Vec<u32> {
 #[test]
 fn chunks_are_asked_for_a_few_at_a_time_and_handed_on_in_order() {
     let mut learner = replica(1, 7);
-    let out = hear(&mut learner, 1, 2, offer(ID, 6));
-    assert_eq!(asked(&out), [(2, 0), (2, 1), (2, 2), (2, 3)]);
-    let out = hear(&mut learner, 2, 2, chunk(ID, 1));
-    assert_eq!((received(&out), asked(&out)), (vec![], vec![]));
-    let out = hear(&mut learner, 3, 2, chunk(ID, 0));
-    assert_eq!(received(&out), [0, 1]);
-    assert_eq!(asked(&out), [(2, 4), (2, 5)]);
-    let again = hear(&mut learner, 4, 2, chunk(ID, 1));
+    let out = receive(&mut learner, 1, 2, offer(ID, 6));
+    assert_eq!(requested_chunks(&out), [(2, 0), (2, 1), (2, 2), (2, 3)]);
+    let out = receive(&mut learner, 2, 2, chunk(ID, 1));
+    assert_eq!(
+        (received_chunks(&out), requested_chunks(&out)),
+        (vec![], vec![])
+    );
+    let out = receive(&mut learner, 3, 2, chunk(ID, 0));
+    assert_eq!(received_chunks(&out), [0, 1]);
+    assert_eq!(requested_chunks(&out), [(2, 4), (2, 5)]);
+    let again = receive(&mut learner, 4, 2, chunk(ID, 1));
     assert!(again.is_empty(), "a chunk is handed on once");
     for index in 2..6 {
-        let out = hear(&mut learner, 5, 2, chunk(ID, index));
-        assert_eq!(received(&out), [index]);
+        let out = receive(&mut learner, 5, 2, chunk(ID, index));
+        assert_eq!(received_chunks(&out), [index]);
     }
     assert_eq!(learner.decided(), Slot::new(7), "nothing is durable yet");
 }
@@ -109,55 +112,63 @@ fn chunks_are_asked_for_a_few_at_a_time_and_handed_on_in_order() {
 #[test]
 fn a_silent_source_is_left_for_another_which_goes_on() {
     let mut learner = replica(1, 7);
-    hear(&mut learner, 1, 2, offer(ID, 6));
-    hear(&mut learner, 2, 2, chunk(ID, 0));
-    hear(&mut learner, 3, 2, chunk(ID, 2));
+    receive(&mut learner, 1, 2, offer(ID, 6));
+    receive(&mut learner, 2, 2, chunk(ID, 0));
+    receive(&mut learner, 3, 2, chunk(ID, 2));
     let mut out = Vec::new();
-    learner.on_tick(at_ms(2).plus(TRANSFER_PATIENCE), &mut out);
-    assert_eq!(asked(&out), [(3, 1), (3, 3), (3, 4)], "not what is held");
-    let out = hear(&mut learner, 600, 3, chunk(ID, 1));
-    assert_eq!(received(&out), [1, 2]);
+    learner.on_tick(at_ms(2).plus(SNAPSHOT_SOURCE_TIMEOUT), &mut out);
+    assert_eq!(
+        requested_chunks(&out),
+        [(3, 1), (3, 3), (3, 4)],
+        "not what is held"
+    );
+    let out = receive(&mut learner, 600, 3, chunk(ID, 1));
+    assert_eq!(received_chunks(&out), [1, 2]);
 }
 
 #[test]
 fn chunks_of_another_snapshot_are_not_mixed_in() {
     let mut learner = replica(1, 7);
-    hear(&mut learner, 1, 2, offer(ID, 6));
+    receive(&mut learner, 1, 2, offer(ID, 6));
     for other in [snapshot(90, 0xa5), snapshot(91, 0xa4)] {
-        assert!(hear(&mut learner, 2, 3, chunk(other, 0)).is_empty());
+        assert!(receive(&mut learner, 2, 3, chunk(other, 0)).is_empty());
     }
 }
 
 #[test]
 fn a_source_that_has_only_a_newer_one_begins_anew() {
     let mut learner = replica(1, 7);
-    hear(&mut learner, 1, 2, offer(ID, 6));
-    hear(&mut learner, 2, 2, chunk(ID, 0));
+    receive(&mut learner, 1, 2, offer(ID, 6));
+    receive(&mut learner, 2, 2, chunk(ID, 0));
     let newer = snapshot(120, 1);
-    let stranger = hear(&mut learner, 3, 3, offer(newer, 2));
+    let stranger = receive(&mut learner, 3, 3, offer(newer, 2));
     assert!(stranger.is_empty(), "the source still has it");
-    let out = hear(&mut learner, 4, 2, offer(newer, 2));
+    let out = receive(&mut learner, 4, 2, offer(newer, 2));
     assert!(out.contains(&Effect::Abandon { id: ID }));
-    assert_eq!(asked(&out), [(2, 0), (2, 1)]);
-    let older = hear(&mut learner, 5, 2, offer(ID, 6));
-    assert_eq!(asked(&older), [(3, 0), (3, 1)], "it has gone back");
+    assert_eq!(requested_chunks(&out), [(2, 0), (2, 1)]);
+    let older = receive(&mut learner, 5, 2, offer(ID, 6));
+    assert_eq!(
+        requested_chunks(&older),
+        [(3, 0), (3, 1)],
+        "it has gone back"
+    );
 }
 
 #[test]
 fn the_try_ends_when_no_peer_has_it() {
     let mut learner = replica(1, 7);
-    hear(&mut learner, 1, 2, offer(ID, 6));
+    receive(&mut learner, 1, 2, offer(ID, 6));
     let mut out = Vec::new();
     for turn in 1..=5 {
-        learner.on_tick(at_ms(1).plus(TRANSFER_PATIENCE * turn), &mut out);
+        learner.on_tick(at_ms(1).plus(SNAPSHOT_SOURCE_TIMEOUT * turn), &mut out);
     }
     assert!(out.contains(&Effect::Abandon { id: ID }));
-    assert!(!learner.awaits_snapshot());
+    assert!(!learner.is_awaiting_snapshot());
 }
 
 /// `peer` answers a ping.
-fn answers(learner: &mut Replica, ms: u64, peer: u64) {
-    hear(learner, ms, peer, Message::CatchUp { from: Slot::new(0) });
+fn receive_pong(learner: &mut Replica, ms: u64, peer: u64) {
+    receive(learner, ms, peer, Message::CatchUp { from: Slot::new(0) });
     let peer = learner.peers.get_mut(&node(peer)).unwrap();
     peer.heard_at = Some(at_ms(ms));
 }
@@ -165,10 +176,10 @@ fn answers(learner: &mut Replica, ms: u64, peer: u64) {
 #[test]
 fn only_those_that_are_heard_are_asked() {
     let mut learner = replica(1, 7);
-    hear(&mut learner, 1, 2, offer(ID, 6));
-    answers(&mut learner, 450, 2);
+    receive(&mut learner, 1, 2, offer(ID, 6));
+    receive_pong(&mut learner, 450, 2);
     let out = tick(&mut learner, 501);
-    assert_eq!(asked(&out)[0].0, 2, "server 3 is not there");
+    assert_eq!(requested_chunks(&out)[0].0, 2, "server 3 is not there");
 }
 
 /// The source is gone, and the other server has only an older snapshot. With the log after it, that
@@ -176,33 +187,33 @@ fn only_those_that_are_heard_are_asked() {
 #[test]
 fn an_older_one_is_taken_when_no_peer_that_is_there_has_it() {
     let mut learner = replica(1, 7);
-    hear(&mut learner, 1, 2, offer(ID, 6));
-    answers(&mut learner, 450, 3);
-    assert_eq!(asked(&tick(&mut learner, 501))[0].0, 3);
+    receive(&mut learner, 1, 2, offer(ID, 6));
+    receive_pong(&mut learner, 450, 3);
+    assert_eq!(requested_chunks(&tick(&mut learner, 501))[0].0, 3);
     let older = snapshot(60, 1);
-    let out = hear(&mut learner, 502, 3, offer(older, 2));
+    let out = receive(&mut learner, 502, 3, offer(older, 2));
     assert!(out.contains(&Effect::Abandon { id: ID }));
-    assert_eq!(asked(&out), [(3, 0), (3, 1)], "at once");
+    assert_eq!(requested_chunks(&out), [(3, 0), (3, 1)], "at once");
 }
 
 #[test]
 fn of_those_that_are_older_the_newest_is_taken() {
     let mut learner = replica(1, 7);
-    hear(&mut learner, 1, 2, offer(ID, 6));
-    let out = hear(&mut learner, 2, 2, offer(snapshot(60, 1), 2));
-    assert_eq!(asked(&out)[0].0, 3, "server 3 may have it");
-    let out = hear(&mut learner, 3, 3, offer(snapshot(50, 1), 2));
-    assert_eq!(asked(&out), [(2, 0), (2, 1)]);
+    receive(&mut learner, 1, 2, offer(ID, 6));
+    let out = receive(&mut learner, 2, 2, offer(snapshot(60, 1), 2));
+    assert_eq!(requested_chunks(&out)[0].0, 3, "server 3 may have it");
+    let out = receive(&mut learner, 3, 3, offer(snapshot(50, 1), 2));
+    assert_eq!(requested_chunks(&out), [(2, 0), (2, 1)]);
 }
 
 /// A silent server gets only one request if there is another snapshot and no chunk has arrived yet.
 #[test]
 fn silence_does_not_hold_up_an_older_one_for_long() {
     let mut learner = replica(1, 7);
-    hear(&mut learner, 1, 2, offer(ID, 6));
+    receive(&mut learner, 1, 2, offer(ID, 6));
     tick(&mut learner, 502);
-    let out = hear(&mut learner, 503, 3, offer(snapshot(60, 1), 2));
-    assert_eq!(asked(&out), [(3, 0), (3, 1)]);
+    let out = receive(&mut learner, 503, 3, offer(snapshot(60, 1), 2));
+    assert_eq!(requested_chunks(&out), [(3, 0), (3, 1)]);
 }
 
 /// Otherwise a server that fetches a newer snapshot and loses a message now and then would start
@@ -210,48 +221,56 @@ fn silence_does_not_hold_up_an_older_one_for_long() {
 #[test]
 fn a_lost_message_discards_no_fetched_chunk() {
     let mut learner = replica(1, 7);
-    hear(&mut learner, 1, 2, offer(ID, 6));
+    receive(&mut learner, 1, 2, offer(ID, 6));
     for index in 0..5 {
-        hear(&mut learner, 2, 2, chunk(ID, index));
+        receive(&mut learner, 2, 2, chunk(ID, index));
     }
-    assert_eq!(asked(&tick(&mut learner, 502)), [(3, 5)]);
-    let out = hear(&mut learner, 503, 3, offer(snapshot(60, 1), 2));
-    assert_eq!(asked(&out), [(2, 5)], "it is asked once more");
-    let out = hear(&mut learner, 504, 2, chunk(ID, 5));
-    assert_eq!(received(&out), [5]);
+    assert_eq!(requested_chunks(&tick(&mut learner, 502)), [(3, 5)]);
+    let out = receive(&mut learner, 503, 3, offer(snapshot(60, 1), 2));
+    assert_eq!(requested_chunks(&out), [(2, 5)], "it is asked once more");
+    let out = receive(&mut learner, 504, 2, chunk(ID, 5));
+    assert_eq!(received_chunks(&out), [5]);
 }
 
 /// In the end, an older snapshot is better than one that no server sends.
 #[test]
 fn what_is_never_sent_is_left_for_an_older_one() {
     let mut learner = replica(1, 7);
-    hear(&mut learner, 1, 2, offer(ID, 6));
-    hear(&mut learner, 2, 2, chunk(ID, 0));
+    receive(&mut learner, 1, 2, offer(ID, 6));
+    receive(&mut learner, 2, 2, chunk(ID, 0));
     tick(&mut learner, 502);
-    hear(&mut learner, 503, 3, offer(snapshot(60, 1), 2));
-    let silence = |turn| at_ms(503).plus(TRANSFER_PATIENCE * turn);
+    receive(&mut learner, 503, 3, offer(snapshot(60, 1), 2));
+    let silence = |turn| at_ms(503).plus(SNAPSHOT_SOURCE_TIMEOUT * turn);
     let mut out = Vec::new();
     for turn in 1..=3 {
         learner.on_tick(silence(turn), &mut out);
-        assert!(asked(&out).iter().all(|(source, _)| *source == 2));
+        assert!(
+            requested_chunks(&out)
+                .iter()
+                .all(|(source, _)| *source == 2)
+        );
     }
     learner.on_tick(silence(4), &mut out);
     assert!(out.contains(&Effect::Abandon { id: ID }));
-    assert!(asked(&out).ends_with(&[(3, 0), (3, 1)]));
+    assert!(requested_chunks(&out).ends_with(&[(3, 0), (3, 1)]));
 }
 
 /// With one source that answers, an attempt lasts as long as with two.
 #[test]
 fn a_source_that_is_alone_is_asked_as_often_as_two() {
     let mut learner = replica(1, 7);
-    hear(&mut learner, 1, 2, offer(ID, 6));
+    receive(&mut learner, 1, 2, offer(ID, 6));
     let mut out = Vec::new();
     for turn in 1..=4 {
-        let now = at_ms(1).plus(TRANSFER_PATIENCE * turn);
-        answers(&mut learner, 500 * u64::from(turn), 2);
+        let now = at_ms(1).plus(SNAPSHOT_SOURCE_TIMEOUT * turn);
+        receive_pong(&mut learner, 500 * u64::from(turn), 2);
         out.clear();
         learner.on_tick(now, &mut out);
-        assert_eq!(asked(&out).first(), Some(&(2, 0)), "in try {turn}");
+        assert_eq!(
+            requested_chunks(&out).first(),
+            Some(&(2, 0)),
+            "in try {turn}"
+        );
     }
 }
 
@@ -259,15 +278,15 @@ fn a_source_that_is_alone_is_asked_as_often_as_two() {
 #[test]
 fn one_that_is_of_no_use_says_that_the_wanted_one_is_gone() {
     let mut learner = replica(1, 7);
-    hear(&mut learner, 1, 2, offer(ID, 6));
-    answers(&mut learner, 450, 3);
+    receive(&mut learner, 1, 2, offer(ID, 6));
+    receive_pong(&mut learner, 450, 3);
     tick(&mut learner, 501);
-    let out = hear(&mut learner, 502, 3, offer(snapshot(5, 1), 2));
+    let out = receive(&mut learner, 502, 3, offer(snapshot(5, 1), 2));
     assert_eq!(out, [Effect::Abandon { id: ID }]);
 }
 
 /// The source makes a snapshot at each of `slots`. Returns which older ones its disk must keep.
-fn make(source: &mut Replica, slots: core::ops::Range<u64>) -> Vec<SnapshotId> {
+fn make_snapshots(source: &mut Replica, slots: core::ops::Range<u64>) -> Vec<SnapshotId> {
     let mut kept = Vec::new();
     for slot in slots {
         kept = source.pin_snapshots();
@@ -279,18 +298,18 @@ fn make(source: &mut Replica, slots: core::ops::Range<u64>) -> Vec<SnapshotId> {
 #[test]
 fn what_a_learner_is_in_the_middle_of_stays() {
     let mut source = replica(2, 200);
-    assert_eq!(make(&mut source, 89..91), []);
+    assert_eq!(make_snapshots(&mut source, 89..91), []);
     let get = |index| Message::SnapshotGet { id: ID, index };
-    hear(&mut source, 1, 1, get(0));
-    assert_eq!(make(&mut source, 91..95), [ID]);
-    assert_eq!(hear(&mut source, 4000, 1, get(1)).len(), 1);
+    receive(&mut source, 1, 1, get(0));
+    assert_eq!(make_snapshots(&mut source, 91..95), [ID]);
+    assert_eq!(receive(&mut source, 4000, 1, get(1)).len(), 1);
     tick(&mut source, 8999);
     assert_eq!(
-        make(&mut source, 95..96),
+        make_snapshots(&mut source, 95..96),
         [ID],
         "and while the log behind it"
     );
-    hear(
+    receive(
         &mut source,
         8999,
         1,
@@ -299,10 +318,14 @@ fn what_a_learner_is_in_the_middle_of_stays() {
         },
     );
     tick(&mut source, 13_998);
-    assert_eq!(make(&mut source, 96..97), [ID]);
+    assert_eq!(make_snapshots(&mut source, 96..97), [ID]);
     tick(&mut source, 13_999);
-    assert_eq!(make(&mut source, 97..98), [], "nothing was asked for 5 s");
-    let gone = hear(&mut source, 14_000, 1, get(2));
+    assert_eq!(
+        make_snapshots(&mut source, 97..98),
+        [],
+        "nothing was asked for 5 s"
+    );
+    let gone = receive(&mut source, 14_000, 1, get(2));
     assert!(matches!(
         gone[..],
         [Effect::Send {
@@ -315,53 +338,57 @@ fn what_a_learner_is_in_the_middle_of_stays() {
 #[test]
 fn a_laggard_does_not_fill_the_disk() {
     let mut source = replica(2, 200);
-    make(&mut source, 89..91);
+    make_snapshots(&mut source, 89..91);
     let get = Message::SnapshotGet { id: ID, index: 0 };
     let newer_max = u64::from(PIN_NEWER_MAX);
     for newer in 1..newer_max {
-        hear(&mut source, newer, 1, get.clone());
+        receive(&mut source, newer, 1, get.clone());
         for _ in 0..3 {
             assert_eq!(source.pin_snapshots(), [ID], "some are not kept");
         }
-        make(&mut source, 90 + newer..91 + newer);
-        assert_eq!(source.pinned(), [ID]);
+        make_snapshots(&mut source, 90 + newer..91 + newer);
+        assert_eq!(source.pinned_snapshots(), [ID]);
     }
-    hear(&mut source, 100, 1, get);
-    make(&mut source, 90 + newer_max..91 + newer_max);
-    assert_eq!(source.pinned(), [], "nor the log behind it");
+    receive(&mut source, 100, 1, get);
+    make_snapshots(&mut source, 90 + newer_max..91 + newer_max);
+    assert_eq!(source.pinned_snapshots(), [], "nor the log behind it");
 }
 
 #[test]
 fn a_server_that_is_low_on_space_keeps_nothing_for_others() {
     let mut source = replica(2, 200);
-    make(&mut source, 89..91);
+    make_snapshots(&mut source, 89..91);
     let get = || Message::SnapshotGet { id: ID, index: 0 };
     for space in [DiskSpace::Low, DiskSpace::Full] {
-        hear(&mut source, 1, 1, get());
-        assert_eq!(source.pinned(), [ID]);
-        source.on_space(space);
-        assert_eq!(source.pinned(), []);
-        let out = hear(&mut source, 2, 1, get());
+        receive(&mut source, 1, 1, get());
+        assert_eq!(source.pinned_snapshots(), [ID]);
+        source.on_disk_space(space);
+        assert_eq!(source.pinned_snapshots(), []);
+        let out = receive(&mut source, 2, 1, get());
         assert!(matches!(out[..], [Effect::LoadChunk { .. }]), "as long as");
-        assert_eq!(make(&mut source, 90..91), [], "it is there anyway");
-        source.on_space(DiskSpace::Enough);
+        assert_eq!(
+            make_snapshots(&mut source, 90..91),
+            [],
+            "it is there anyway"
+        );
+        source.on_disk_space(DiskSpace::Enough);
     }
 }
 
 #[test]
 fn each_peer_has_one_pin() {
     let mut source = replica(2, 200);
-    make(&mut source, 89..91);
+    make_snapshots(&mut source, 89..91);
     let get = |slot| Message::SnapshotGet {
         id: snapshot(slot, 0xa4),
         index: 0,
     };
-    hear(&mut source, 1, 1, get(89));
-    hear(&mut source, 2, 1, get(90));
-    assert_eq!(source.pinned(), [ID]);
-    hear(&mut source, 3, 3, get(90));
+    receive(&mut source, 1, 1, get(89));
+    receive(&mut source, 2, 1, get(90));
+    assert_eq!(source.pinned_snapshots(), [ID]);
+    receive(&mut source, 3, 3, get(90));
     assert_eq!(
-        source.pinned(),
+        source.pinned_snapshots(),
         [ID],
         "and two of one need no more than one"
     );
@@ -370,14 +397,14 @@ fn each_peer_has_one_pin() {
 #[test]
 fn what_is_not_ahead_is_not_wanted() {
     let mut learner = replica(1, 90);
-    assert!(hear(&mut learner, 1, 2, offer(ID, 6)).is_empty());
+    assert!(receive(&mut learner, 1, 2, offer(ID, 6)).is_empty());
 }
 
 #[test]
 fn only_what_is_durable_is_offered_and_given() {
     let mut source = replica(2, 100);
     let get = Message::SnapshotGet { id: ID, index: 0 };
-    assert!(hear(&mut source, 1, 1, get.clone()).is_empty());
+    assert!(receive(&mut source, 1, 1, get.clone()).is_empty());
     source.on_snapshot_durable(ID, 6);
     let peer = node(1);
     let wants = Effect::LoadChunk {
@@ -386,14 +413,14 @@ fn only_what_is_durable_is_offered_and_given() {
         index: 0,
     };
     let loads = [wants];
-    assert_eq!(hear(&mut source, 2, 1, get.clone()), loads);
+    assert_eq!(receive(&mut source, 2, 1, get.clone()), loads);
     source.on_snapshot_durable(snapshot(95, 1), 3);
     source.on_snapshot_durable(snapshot(99, 2), 3);
     // The disk may still have the snapshot, because a server is fetching it. That counts until the
     // disk reports it as lost.
-    assert_eq!(hear(&mut source, 3, 1, get.clone()), loads);
+    assert_eq!(receive(&mut source, 3, 1, get.clone()), loads);
     source.on_snapshot_lost(ID);
-    let gone = hear(&mut source, 4, 1, get);
+    let gone = receive(&mut source, 4, 1, get);
     let expected = Effect::Send {
         to: peer,
         message: offer(snapshot(99, 2), 3),
@@ -402,14 +429,14 @@ fn only_what_is_durable_is_offered_and_given() {
     assert_eq!(gone, [expected], "another one instead");
     // The newest one is not offered either once it is lost.
     source.on_snapshot_lost(snapshot(99, 2));
-    let newest = source.snapshot();
+    let newest = source.newest_snapshot();
     assert_eq!(newest, Some(snapshot(95, 1)));
 }
 
 #[test]
 fn an_install_jumps_the_log_and_is_acknowledged_through_the_disk() {
     let mut learner = replica(1, 7);
-    let ballot = Ballot::ZERO.above(node(2));
+    let ballot = Ballot::ZERO.next_for(node(2));
     let ballot = Ballot {
         epoch: learner.config.epoch(),
         round: Round::new(1),
@@ -422,16 +449,16 @@ fn an_install_jumps_the_log_and_is_acknowledged_through_the_disk() {
         entries: Vec::new(),
         commit: Slot::new(commit),
     };
-    hear(&mut learner, 1, 2, accept(120));
+    receive(&mut learner, 1, 2, accept(120));
     learner.on_promise_durable(at_ms(2), ballot, &mut Vec::new());
-    hear(&mut learner, 3, 2, accept(120));
-    hear(&mut learner, 4, 2, offer(ID, 1));
-    let out = hear(&mut learner, 5, 2, chunk(ID, 0));
-    assert_eq!(received(&out), [0]);
+    receive(&mut learner, 3, 2, accept(120));
+    receive(&mut learner, 4, 2, offer(ID, 1));
+    let out = receive(&mut learner, 5, 2, chunk(ID, 0));
+    assert_eq!(received_chunks(&out), [0]);
 
     learner.on_snapshot_durable(ID, 1);
     let mut out = Vec::new();
-    assert!(learner.install(ID, Membership::default(), &mut out));
+    assert!(learner.install_snapshot(ID, Membership::default(), &mut out));
     assert_eq!(learner.decided(), ID.slot);
     learner.audit().unwrap();
     let acked = out.iter().find_map(|effect| match effect {
@@ -444,7 +471,10 @@ fn an_install_jumps_the_log_and_is_acknowledged_through_the_disk() {
     });
     assert_eq!(
         acked,
-        Some((ID.slot, DurabilityBarrier::Record(learner.records().0)))
+        Some((
+            ID.slot,
+            DurabilityBarrier::Record(learner.record_progress().0)
+        ))
     );
 }
 
@@ -452,9 +482,9 @@ fn an_install_jumps_the_log_and_is_acknowledged_through_the_disk() {
 #[should_panic(expected = "only a durable snapshot")]
 fn an_install_before_the_disk_has_it_is_a_bug() {
     let mut learner = replica(1, 7);
-    hear(&mut learner, 1, 2, offer(ID, 1));
-    hear(&mut learner, 2, 2, chunk(ID, 0));
-    learner.install(ID, Membership::default(), &mut Vec::new());
+    receive(&mut learner, 1, 2, offer(ID, 1));
+    receive(&mut learner, 2, 2, chunk(ID, 0));
+    learner.install_snapshot(ID, Membership::default(), &mut Vec::new());
 }
 
 /// Only a broken server sends such numbers, and neither side may suffer from them.
@@ -464,16 +494,19 @@ fn chunks_that_cannot_be_are_neither_sought_nor_taken() {
     source.on_snapshot_durable(ID, 6);
     let get = |index| Message::SnapshotGet { id: ID, index };
     let loads = |out: Vec<Effect>| out.iter().any(|e| matches!(e, Effect::LoadChunk { .. }));
-    assert!(loads(hear(&mut source, 1, 2, get(5))));
-    assert!(!loads(hear(&mut source, 2, 2, get(6))));
+    assert!(loads(receive(&mut source, 1, 2, get(5))));
+    assert!(!loads(receive(&mut source, 2, 2, get(6))));
 
     let mut learner = replica(1, 7);
-    hear(&mut learner, 1, 2, offer(ID, 6));
+    receive(&mut learner, 1, 2, offer(ID, 6));
     let too_long = Message::SnapshotChunk {
         id: ID,
         index: 0,
         bytes: vec![0; SNAPSHOT_CHUNK_BYTES + 1].into(),
     };
-    assert!(hear(&mut learner, 2, 2, too_long).is_empty());
-    assert_eq!(received(&hear(&mut learner, 3, 2, chunk(ID, 0))), [0]);
+    assert!(receive(&mut learner, 2, 2, too_long).is_empty());
+    assert_eq!(
+        received_chunks(&receive(&mut learner, 3, 2, chunk(ID, 0))),
+        [0]
+    );
 }

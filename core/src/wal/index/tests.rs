@@ -7,12 +7,12 @@ use crate::replica::record::Record;
 use crate::wal::testing::{DiskImage, WrittenLog, accepted, entry};
 
 fn load(image: &DiskImage, index: &SlotIndex, from: u64, upto: u64) -> (Vec<Entry>, u64) {
-    let mut plan = index.plan(Slot::new(from), Slot::new(upto));
+    let mut plan = index.plan_read(Slot::new(from), Slot::new(upto));
     let mut read = 0;
     while let Some(piece) = plan.next_piece() {
         let at = piece.offset as usize;
         let bytes = &image.0[&piece.segment][at..at + piece.len as usize];
-        plan.take(&piece, bytes).unwrap();
+        plan.collect_entries(&piece, bytes).unwrap();
         read += piece.len;
     }
     (plan.finish(), read)
@@ -51,7 +51,7 @@ fn log(slots: u64, size: u64) -> WrittenLog {
 #[test]
 fn a_load_finds_what_the_model_finds() {
     let log = log(120, 900);
-    let (_, recovered) = log.image.recover().unwrap().done();
+    let (_, recovered) = log.image.recover().unwrap().confirm_durable();
     for (from, upto) in [
         (1, 120),
         (1, 1),
@@ -64,7 +64,7 @@ fn a_load_finds_what_the_model_finds() {
             let (entries, _) = load(&log.image, index, from, upto);
             let slots = (from..=upto.min(120)).map(Slot::new);
             let expected: Vec<Entry> = slots
-                .map(|slot| log.model.best(slot).unwrap().1.clone())
+                .map(|slot| log.model.best_value(slot).unwrap().1.clone())
                 .collect();
             let whole = expected.len() == entries.len();
             let bytes: usize = entries.iter().map(|entry| entry.bytes().len()).sum();
@@ -88,7 +88,7 @@ fn a_log_is_replayed_in_bounded_pieces() {
         let bytes: usize = entries.iter().map(|entry| entry.bytes().len()).sum();
         assert!(bytes <= BATCH_BYTES_MAX && !entries.is_empty());
         for entry in entries {
-            assert_eq!(entry, *log.model.best(Slot::new(next)).unwrap().1);
+            assert_eq!(entry, *log.model.best_value(Slot::new(next)).unwrap().1);
             next += 1;
         }
         loads += 1;
@@ -124,7 +124,10 @@ fn one_slot_costs_one_or_two_pieces() {
     let shelves = &log.writer.index().shelves;
     let pieces: usize = shelves.iter().map(|shelf| shelf.pieces.len()).sum();
     assert!(pieces > 100, "{pieces} pieces");
-    let plan = log.writer.index().plan(Slot::new(1500), Slot::new(1500));
+    let plan = log
+        .writer
+        .index()
+        .plan_read(Slot::new(1500), Slot::new(1500));
     assert!(
         (1..=3).contains(&plan.pieces.len()),
         "{}",
@@ -135,12 +138,16 @@ fn one_slot_costs_one_or_two_pieces() {
 #[test]
 fn a_piece_that_rotted_is_named() {
     let mut log = log(20, 100);
-    let piece = log.writer.index().plan(Slot::new(1), Slot::new(1)).pieces[0];
+    let piece = log
+        .writer
+        .index()
+        .plan_read(Slot::new(1), Slot::new(1))
+        .pieces[0];
     let at = piece.offset as usize;
     log.image.segment(piece.segment)[at + 90] ^= 1;
     let bytes = log.image.0[&piece.segment][at..at + piece.len as usize].to_vec();
-    let mut plan = log.writer.index().plan(Slot::new(1), Slot::new(1));
-    let damage = plan.take(&piece, &bytes).unwrap_err();
+    let mut plan = log.writer.index().plan_read(Slot::new(1), Slot::new(1));
+    let damage = plan.collect_entries(&piece, &bytes).unwrap_err();
     assert_eq!(
         (damage.segment, damage.offset),
         (piece.segment, piece.offset)
@@ -151,14 +158,14 @@ fn a_piece_that_rotted_is_named() {
 #[test]
 fn an_empty_log_has_nothing() {
     let mut log = WrittenLog::new();
-    log.trail();
+    log.write_trailing_seal();
     assert_eq!(load(&log.image, log.writer.index(), 1, 10), (Vec::new(), 0));
     let record = Record::DecidedHint { upto: Slot::new(0) };
     log.writer.append(RecordNo::new(1), &record).unwrap();
     assert!(
         log.writer
             .index()
-            .plan(Slot::new(0), Slot::new(5))
+            .plan_read(Slot::new(0), Slot::new(5))
             .pieces
             .is_empty()
     );

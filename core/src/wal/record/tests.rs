@@ -29,7 +29,7 @@ fn golden() -> RecordHeader {
 
 #[test]
 fn the_bytes_are_the_golden_ones() {
-    let seed = identity().seed(SegmentNo::new(1));
+    let seed = identity().checksum_seed(SegmentNo::new(1));
     let bytes = golden().encode(seed);
     assert_eq!(
         hex(&bytes),
@@ -64,11 +64,12 @@ fn the_codes_of_kinds_are_frozen() {
 
 #[test]
 fn every_bit_of_a_record_counts() {
-    let seed = identity().seed(SegmentNo::new(1));
+    let seed = identity().checksum_seed(SegmentNo::new(1));
     let mut bytes = golden().encode(seed).to_vec();
     bytes.extend_from_slice(b"hello\0\0\0");
-    let read =
-        |bytes: &[u8]| record_at(bytes, 0, Lsn::new(0x1000), seed, 0x1234_5678).map(|r| r.head);
+    let read = |bytes: &[u8]| {
+        read_record_at(bytes, 0, Lsn::new(0x1000), seed, 0x1234_5678).map(|r| r.head)
+    };
     assert_eq!(read(&bytes), Ok(golden()));
     for bit in 0..bytes.len() * 8 {
         bytes[bit / 8] ^= 1 << (bit % 8);
@@ -79,11 +80,11 @@ fn every_bit_of_a_record_counts() {
 
 #[test]
 fn a_record_is_refused_where_it_does_not_belong() {
-    let seed = identity().seed(SegmentNo::new(1));
+    let seed = identity().checksum_seed(SegmentNo::new(1));
     let mut bytes = golden().encode(seed).to_vec();
     bytes.extend_from_slice(b"hello\0\0\0");
-    let read = |first, seed, chain| record_at(&bytes, 0, Lsn::new(first), seed, chain).err();
-    let other = identity().seed(SegmentNo::new(2));
+    let read = |first, seed, chain| read_record_at(&bytes, 0, Lsn::new(first), seed, chain).err();
+    let other = identity().checksum_seed(SegmentNo::new(2));
     assert!(matches!(
         read(0x1000, other, 0x1234_5678),
         Some(DamageKind::HeadCrc { .. })
@@ -96,15 +97,15 @@ fn a_record_is_refused_where_it_does_not_belong() {
         read(0x1000, seed, 0x1234_5679),
         Some(DamageKind::Chain { .. })
     ));
-    let short = record_at(&bytes[..87], 0, Lsn::new(0x1000), seed, 0x1234_5678).err();
+    let short = read_record_at(&bytes[..87], 0, Lsn::new(0x1000), seed, 0x1234_5678).err();
     assert_eq!(short, Some(DamageKind::Length { len: 88, room: 87 }));
-    let short = record_at(&bytes[..79], 0, Lsn::new(0x1000), seed, 0x1234_5678).err();
+    let short = read_record_at(&bytes[..79], 0, Lsn::new(0x1000), seed, 0x1234_5678).err();
     assert_eq!(short, Some(DamageKind::Length { len: 80, room: 79 }));
 }
 
 #[test]
 fn what_a_later_version_wrote_is_named() {
-    let mut bytes = head().bytes(0);
+    let mut bytes = head().encode_with_crc(0);
     for (at, value, problem) in [
         (6, 2, DamageKind::Version { found: 2 }),
         (4, 9, DamageKind::Kind { found: 9 }),

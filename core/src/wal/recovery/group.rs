@@ -2,9 +2,11 @@
 
 use super::TailVerdict;
 use crate::base::ids::{Lsn, SegmentNo, Slot};
-use crate::wal::bytes::{is_zero, part, u64_of, written_end};
+use crate::wal::bytes::{clamped_slice, is_zero, to_u64, written_end};
 use crate::wal::damage::{DamageKind, LogDamage, check_field};
-use crate::wal::record::{ALIGN, CheckedRecord, HEAD_BYTES, RecordKind, head_at, record_at};
+use crate::wal::record::{
+    ALIGN, CheckedRecord, HEAD_BYTES, RecordKind, read_header_at, read_record_at,
+};
 use crate::wal::seal::{Seal, SealEntry};
 use crate::wal::{ATOM_BYTES, SECTOR_BYTES};
 use alloc::vec::Vec;
@@ -20,10 +22,10 @@ pub(super) struct Segment<'a> {
 
 impl Segment<'_> {
     pub(super) fn lsn(&self, offset: usize) -> Lsn {
-        Lsn::new(self.first.get() + u64_of(offset))
+        Lsn::new(self.first.get() + to_u64(offset))
     }
 
-    pub(super) fn damage(
+    pub(super) fn damage_at(
         &self,
         offset: usize,
         slot: Option<Slot>,
@@ -31,7 +33,7 @@ impl Segment<'_> {
     ) -> LogDamage {
         LogDamage {
             segment: self.number,
-            offset: u64_of(offset),
+            offset: to_u64(offset),
             slot,
             problem,
         }
@@ -65,7 +67,7 @@ pub(super) struct BrokenGroup {
 }
 
 /// Reads a group's records up to their seal.
-pub(super) fn read<'a>(
+pub(super) fn read_group<'a>(
     segment: &Segment<'a>,
     start: GroupStart,
 ) -> Result<IntactGroup<'a>, BrokenGroup> {
@@ -73,8 +75,8 @@ pub(super) fn read<'a>(
     let (mut at, mut chain) = (start.records, start.chain);
     loop {
         let broken = |problem| BrokenGroup { at, problem };
-        let found = record_at(segment.bytes, at, segment.first, segment.seed, chain)
-            .and_then(|found| belongs(found, at - start.at))
+        let found = read_record_at(segment.bytes, at, segment.first, segment.seed, chain)
+            .and_then(|found| check_record_in_group(found, at - start.at))
             .map_err(broken)?;
         chain = found.head.chain;
         let end = at + found.head.record_bytes();
@@ -85,7 +87,7 @@ pub(super) fn read<'a>(
             RecordKind::Pad => {}
             RecordKind::Seal => {
                 let seal = Seal::decode(found.payload).map_err(broken)?;
-                fits(segment, start, &records, &seal, end).map_err(broken)?;
+                check_seal_matches(segment, start, &records, &seal, end).map_err(broken)?;
                 return Ok(IntactGroup {
                     records,
                     seal,
@@ -98,15 +100,18 @@ pub(super) fn read<'a>(
     }
 }
 
-fn belongs(found: CheckedRecord<'_>, back: usize) -> Result<CheckedRecord<'_>, DamageKind> {
+fn check_record_in_group(
+    found: CheckedRecord<'_>,
+    back: usize,
+) -> Result<CheckedRecord<'_>, DamageKind> {
     check_field("the replication group", 0, found.head.group.get().into())?;
     let what = "the way back to the group's start";
-    check_field(what, u64_of(back), found.head.back.into())?;
+    check_field(what, to_u64(back), found.head.back.into())?;
     Ok(found)
 }
 
 /// Whether `seal` belongs to the records that were read.
-fn fits(
+fn check_seal_matches(
     segment: &Segment<'_>,
     start: GroupStart,
     records: &[(usize, CheckedRecord<'_>)],
@@ -119,8 +124,9 @@ fn fits(
     if seal.group.start != segment.lsn(start.at) {
         return Err(DamageKind::Seal("it seals a group that begins elsewhere"));
     }
-    let sealed =
-        |(_, found): &(usize, CheckedRecord<'_>)| SealEntry::of(&found.head, found.payload);
+    let sealed = |(_, found): &(usize, CheckedRecord<'_>)| {
+        SealEntry::from_record(&found.head, found.payload)
+    };
     let read = records.iter().map(sealed);
     if !read.eq(seal.group.records.iter().copied()) {
         return Err(DamageKind::Seal("its list is not what stands before it"));
@@ -140,16 +146,16 @@ struct GroupRemnants {
 }
 
 /// Searches for records at every possible offset from `start` to `end`.
-fn traces(segment: &Segment<'_>, start: usize, end: usize) -> GroupRemnants {
+fn scan_remnants(segment: &Segment<'_>, start: usize, end: usize) -> GroupRemnants {
     let group = segment.lsn(start);
     let mut traces = GroupRemnants::default();
     for at in (start..end).step_by(ALIGN) {
         // This is cheaper than a checksum at every offset.
         let lsn = segment.lsn(at).get().to_le_bytes();
-        if part(segment.bytes, at + 8, at + 16) != lsn {
+        if clamped_slice(segment.bytes, at + 8, at + 16) != lsn {
             continue;
         }
-        let Ok(head) = head_at(segment.bytes, at, segment.first, segment.seed) else {
+        let Ok(head) = read_header_at(segment.bytes, at, segment.first, segment.seed) else {
             continue;
         };
         traces.later |= head.group_start() > Some(group);
@@ -158,7 +164,7 @@ fn traces(segment: &Segment<'_>, start: usize, end: usize) -> GroupRemnants {
         }
         let payload = at + HEAD_BYTES;
         let len = head.record_bytes() - HEAD_BYTES;
-        let Ok(seal) = Seal::decode(part(segment.bytes, payload, payload + len)) else {
+        let Ok(seal) = Seal::decode(clamped_slice(segment.bytes, payload, payload + len)) else {
             continue;
         };
         if seal.group.start == group {
@@ -173,45 +179,47 @@ fn traces(segment: &Segment<'_>, start: usize, end: usize) -> GroupRemnants {
 /// Decides whether a group that cannot be read was only partly stored, so that nothing depends on
 /// it. Only one group at a time is unsynced. If anything follows a group, it was synced and is
 /// damaged.
-pub(super) fn judge(
+pub(super) fn classify_broken_group(
     segment: &Segment<'_>,
     start: GroupStart,
     broken: BrokenGroup,
 ) -> Result<TailVerdict, LogDamage> {
     let bytes = segment.bytes;
     let written = written_end(bytes, start.at);
-    let traces = traces(segment, start.at, written);
+    let traces = scan_remnants(segment, start.at, written);
     let lost = if traces.later {
         None
-    } else if is_zero(part(bytes, start.at, start.at + 8)) {
+    } else if is_zero(clamped_slice(bytes, start.at, start.at + 8)) {
         // The first eight bytes are stored last, so the group was only partly stored.
         Some(TailVerdict::Torn)
     } else if let Some((seal, end)) = &traces.seal {
-        let atoms = part(bytes, start.at, *end).chunks(ATOM_BYTES).enumerate();
+        let atoms = clamped_slice(bytes, start.at, *end)
+            .chunks(ATOM_BYTES)
+            .enumerate();
         let torn = atoms
             .filter(|(index, _)| !seal.group.allows_zero(*index))
             .any(|(_, atom)| is_zero(atom));
         (torn && written <= *end).then_some(TailVerdict::Torn)
     } else {
-        unsealed(segment, start, broken.at, written)
+        classify_unsealed_group(segment, start, broken.at, written)
     };
     lost.ok_or_else(|| {
-        let slot = slot_of(segment, start.at, broken.at, &traces);
-        segment.damage(broken.at, slot, broken.problem)
+        let slot = damaged_slot(segment, start.at, broken.at, &traces);
+        segment.damage_at(broken.at, slot, broken.problem)
     })
 }
 
 /// The verdict on a last group without a readable seal. Records before `at` are whole, so zeros in
 /// them are valid. After `at`, an atom of zeros was not stored: a stored one has some content,
 /// unless a payload is all zero.
-fn unsealed(
+fn classify_unsealed_group(
     segment: &Segment<'_>,
     start: GroupStart,
     at: usize,
     written: usize,
 ) -> Option<TailVerdict> {
     let bytes = segment.bytes;
-    if at >= written || is_zero(part(bytes, at, written)) {
+    if at >= written || is_zero(clamped_slice(bytes, at, written)) {
         return Some(if at > start.records {
             TailVerdict::Unsealed
         } else {
@@ -219,20 +227,27 @@ fn unsealed(
         });
     }
     let atom = at - at % ATOM_BYTES;
-    let missing = part(bytes, atom, written).chunks(ATOM_BYTES).any(is_zero);
+    let missing = clamped_slice(bytes, atom, written)
+        .chunks(ATOM_BYTES)
+        .any(is_zero);
     let cut = !written.is_multiple_of(SECTOR_BYTES) || at + HEAD_BYTES > written;
-    let longer = head_at(bytes, at, segment.first, segment.seed)
+    let longer = read_header_at(bytes, at, segment.first, segment.seed)
         .is_ok_and(|head| at + head.record_bytes() > written);
     (missing || cut || longer).then_some(TailVerdict::Torn)
 }
 
 /// The slot of the damaged record, if a seal or the record's header still names it.
-fn slot_of(segment: &Segment<'_>, start: usize, at: usize, traces: &GroupRemnants) -> Option<Slot> {
+fn damaged_slot(
+    segment: &Segment<'_>,
+    start: usize,
+    at: usize,
+    traces: &GroupRemnants,
+) -> Option<Slot> {
     let own = traces.seal.as_ref().map(|(seal, _)| &seal.group);
     let repeated = traces.next.as_ref().map(|seal| &seal.before);
     if let Some(summary) = own.or(repeated) {
         return summary.slot_at(at - start);
     }
-    let head = head_at(segment.bytes, at, segment.first, segment.seed).ok()?;
+    let head = read_header_at(segment.bytes, at, segment.first, segment.seed).ok()?;
     (head.slot != Slot::default()).then_some(head.slot)
 }

@@ -4,7 +4,7 @@ use crate::base::hash::hash64;
 use crate::base::ids::{Ballot, Slot};
 use crate::entry::{self, Entry, LeadershipStart};
 use crate::replica::record::{RecoveredEntry, RecoveredState};
-use crate::wal::bytes::u64_of;
+use crate::wal::bytes::to_u64;
 use crate::wal::damage::{DamageKind, LogDamage};
 use crate::wal::index::outranks;
 use crate::wal::record::{CheckedRecord, RecordKind};
@@ -38,7 +38,7 @@ pub(super) struct SlotRecords {
 
 impl SlotRecords {
     /// Starts above `floor`. Every slot up to there is decided, because a snapshot covers it.
-    pub(super) fn above(floor: Slot) -> Self {
+    pub(super) fn above_floor(floor: Slot) -> Self {
         Self {
             decided: floor,
             ..Self::default()
@@ -46,20 +46,20 @@ impl SlotRecords {
     }
 
     /// Adds a record. `place` is its position, in case its entry proves to be damaged.
-    pub(super) fn see(
+    pub(super) fn add_record(
         &mut self,
         found: &CheckedRecord<'_>,
         place: LogDamage,
     ) -> Result<(), DamageKind> {
         match found.head.kind {
-            RecordKind::Accepted => self.offer(Some(found.head.ballot), found, place),
-            RecordKind::Decided => self.offer(None, found, place),
-            RecordKind::DecidedHint => self.decide(found.head.slot),
+            RecordKind::Accepted => self.insert_if_preferred(Some(found.head.ballot), found, place),
+            RecordKind::Decided => self.insert_if_preferred(None, found, place),
+            RecordKind::DecidedHint => self.decide_upto(found.head.slot),
             RecordKind::Seal | RecordKind::Pad => Ok(()),
         }
     }
 
-    fn offer(
+    fn insert_if_preferred(
         &mut self,
         ballot: Option<Ballot>,
         found: &CheckedRecord<'_>,
@@ -67,12 +67,12 @@ impl SlotRecords {
     ) -> Result<(), DamageKind> {
         let slot = found.head.slot;
         self.followed = self.followed.max(ballot);
-        let start = entry::start_in(found.payload, slot);
+        let start = entry::peek_leader_start(found.payload, slot);
         self.started = self.started.max(start.unwrap_or_default());
         if slot <= self.decided {
             return Ok(());
         }
-        self.bytes += u64_of(found.payload.len());
+        self.bytes += to_u64(found.payload.len());
         let hash = hash64(found.payload);
         if let Some(known) = self.open.get(&slot) {
             if known.ballot == ballot && known.hash != hash {
@@ -97,11 +97,11 @@ impl SlotRecords {
     }
 
     /// Notes that every slot up to `upto` was decided with the value that the log holds for it.
-    fn decide(&mut self, upto: Slot) -> Result<(), DamageKind> {
+    fn decide_upto(&mut self, upto: Slot) -> Result<(), DamageKind> {
         if upto <= self.decided {
             return Ok(());
         }
-        let held = u64_of(self.open.range(..=upto).count());
+        let held = to_u64(self.open.range(..=upto).count());
         if held != upto.get() - self.decided.get() {
             return Err(DamageKind::SlotMissing { upto });
         }

@@ -63,6 +63,6 @@ fn a_header_is_compared_field_by_field() {
         expected: 5,
         found: 6,
     });
-    assert_eq!(other.compare(&golden()), Err(problem));
-    assert_eq!(golden().compare(&golden()), Ok(()));
+    assert_eq!(other.check_matches(&golden()), Err(problem));
+    assert_eq!(golden().check_matches(&golden()), Ok(()));
 }

@@ -10,7 +10,7 @@ const CLUSTER: ClusterId = ClusterId(*b"0123456789abcdef");
 fn file(slot: u64, hash: u64, chunks: &[&[u8]]) -> (Vec<u8>, ChunkIndex) {
     let (mut encoder, mut file) = SnapshotEncoder::begin(CLUSTER, Slot::new(slot));
     for chunk in chunks {
-        file.extend_from_slice(&encoder.chunk(chunk));
+        file.extend_from_slice(&encoder.add_chunk(chunk));
         file.extend_from_slice(chunk);
     }
     let (end, contents) = encoder.finish(hash);
@@ -27,8 +27,8 @@ fn read(id: SnapshotId, file: &[u8]) -> Result<(Vec<Vec<u8>>, ChunkIndex), Snaps
     let mut reader = SnapshotReader::new(CLUSTER, id, file.len() as u64);
     let (mut chunks, mut at) = (Vec::new(), 0);
     while !reader.is_done() {
-        let wanted = reader.wants()?;
-        let chunk = reader.take(&file[at..at + wanted])?;
+        let wanted = reader.bytes_needed()?;
+        let chunk = reader.feed(&file[at..at + wanted])?;
         chunks.extend(chunk.map(Vec::from));
         at += wanted;
     }
@@ -55,21 +55,21 @@ fn what_was_written_is_read() {
     let (chunks, contents) = read(id(9, 77), &file).unwrap();
     assert_eq!(chunks, [b"one".to_vec(), Vec::new(), long.to_vec()]);
     assert_eq!(contents, written);
-    assert_eq!(contents.chunks(), 3);
+    assert_eq!(contents.chunk_count(), 3);
     for (index, chunk) in (0..).zip(&chunks) {
-        let place = contents.place(index).unwrap();
+        let place = contents.chunk_range(index).unwrap();
         let at = place.offset as usize;
-        let payload = contents.payload(index, &file[at..at + place.bytes]);
+        let payload = contents.checked_payload(index, &file[at..at + place.bytes]);
         assert_eq!(payload, Ok(&chunk[..]));
     }
-    assert_eq!(contents.place(3), None);
+    assert_eq!(contents.chunk_range(3), None);
 }
 
 #[test]
 fn a_snapshot_without_chunks_is_one() {
     let (file, _) = file(1, 2, &[]);
     let (chunks, contents) = read(id(1, 2), &file).unwrap();
-    assert_eq!((chunks.len(), contents.chunks()), (0, 0));
+    assert_eq!((chunks.len(), contents.chunk_count()), (0, 0));
 }
 
 #[test]
@@ -121,7 +121,7 @@ fn another_snapshots_file_is_refused_by_name() {
     assert_eq!(problem(id(9, 78)), field("the hash", 78, 77));
     let other = ClusterId([1; 16]);
     let mut reader = SnapshotReader::new(other, id(9, 77), file.len() as u64);
-    let damage = reader.take(&file[..HEADER_BYTES]).unwrap_err();
+    let damage = reader.feed(&file[..HEADER_BYTES]).unwrap_err();
     assert_eq!(
         damage.problem,
         SnapshotProblem::OtherCluster {
@@ -131,9 +131,9 @@ fn another_snapshots_file_is_refused_by_name() {
     );
     // A chunk with the same number and length from another snapshot.
     let (stranger, _) = self::file(10, 77, &[b"one"]);
-    let place = contents.place(0).unwrap();
+    let place = contents.chunk_range(0).unwrap();
     let at = place.offset as usize;
-    let payload = contents.payload(0, &stranger[at..at + place.bytes]);
+    let payload = contents.checked_payload(0, &stranger[at..at + place.bytes]);
     assert!(matches!(
         payload.unwrap_err().problem,
         SnapshotProblem::Crc { .. }
@@ -143,7 +143,7 @@ fn another_snapshots_file_is_refused_by_name() {
 #[test]
 fn chunks_in_another_order_are_refused() {
     let (file, contents) = file(9, 77, &[b"one", b"two"]);
-    let [first, second] = [0, 1].map(|index| contents.place(index).unwrap());
+    let [first, second] = [0, 1].map(|index| contents.chunk_range(index).unwrap());
     let mut swapped = file.clone();
     let (one, two) = (first.offset as usize, second.offset as usize);
     swapped[one..two].copy_from_slice(&file[two..two + second.bytes]);
@@ -159,7 +159,7 @@ fn chunks_in_another_order_are_refused() {
 #[test]
 fn a_length_from_outside_is_never_believed() {
     let (mut file, contents) = file(9, 77, &[b"one"]);
-    let at = contents.place(0).unwrap().offset as usize;
+    let at = contents.chunk_range(0).unwrap().offset as usize;
     file[at + 12..at + 16].copy_from_slice(&u32::MAX.to_le_bytes());
     let damage = read(id(9, 77), &file).unwrap_err();
     let room = (file.len() - at - PIECE_HEAD_BYTES) as u64;
@@ -189,19 +189,22 @@ fn the_end_says_how_many_chunks_there_are_and_is_not_believed_blindly() {
     let len = file.len() as u64;
     let end = &file[file.len() - END_BYTES..];
     assert_eq!(
-        chunks_at_end(CLUSTER, id(9, 77), end, len),
-        Ok(contents.chunks())
+        read_chunk_count(CLUSTER, id(9, 77), end, len),
+        Ok(contents.chunk_count())
     );
     for at in 0..END_BYTES {
         let mut end = end.to_vec();
         end[at] ^= 1;
         assert!(
-            chunks_at_end(CLUSTER, id(9, 77), &end, len).is_err(),
+            read_chunk_count(CLUSTER, id(9, 77), &end, len).is_err(),
             "byte {at}"
         );
     }
     for (id, len) in [(id(9, 78), len), (id(8, 77), len), (id(9, 77), len + 1)] {
-        assert!(chunks_at_end(CLUSTER, id, end, len).is_err(), "{id}, {len}");
+        assert!(
+            read_chunk_count(CLUSTER, id, end, len).is_err(),
+            "{id}, {len}"
+        );
     }
-    assert!(chunks_at_end(CLUSTER, id(9, 77), &end[1..], len).is_err());
+    assert!(read_chunk_count(CLUSTER, id(9, 77), &end[1..], len).is_err());
 }

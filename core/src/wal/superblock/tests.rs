@@ -42,7 +42,8 @@ impl File {
     }
 
     fn promised(&self) -> Result<Ballot, SuperblockError> {
-        self.open().map(|pending| pending.done().now.promised)
+        self.open()
+            .map(|pending| pending.confirm_durable().now.promised)
     }
 }
 
@@ -50,11 +51,11 @@ impl File {
 fn promised(round: u64) -> (File, DurableSuperblock) {
     let pending = format(identity(), Bytes::from_static(b"config"));
     let mut file = File::new().all(&pending);
-    let mut durable = pending.done();
+    let mut durable = pending.confirm_durable();
     for round in 1..=round {
         let pending = durable.promise(ballot(round), None);
         file = file.all(&pending);
-        durable = pending.done();
+        durable = pending.confirm_durable();
     }
     (file, durable)
 }
@@ -80,15 +81,15 @@ fn what_was_written_is_read_and_the_boot_is_one_more() {
     let before = durable.superblock().clone();
     let pending = file.open().unwrap();
     let file = file.all(&pending);
-    let after = pending.done();
+    let after = pending.confirm_durable();
     assert_eq!(
         after.now,
         Superblock {
             boot: before.boot.next(),
-            ..before.child()
+            ..before.next_version()
         }
     );
-    let again = file.open().unwrap().done();
+    let again = file.open().unwrap().confirm_durable();
     assert_eq!(again.now.boot, Boot::new(2));
 }
 
@@ -228,10 +229,10 @@ fn what_can_not_be_is_refused_by_name() {
     // The next number, but not a child of the version before.
     let stranger = Superblock {
         parent: 1,
-        ..durable.now.child()
+        ..durable.now.next_version()
     };
     let mut strange = new;
-    strange.write(&stranger.write(0));
+    strange.write(&stranger.copy_write(0));
     assert_eq!(
         strange.promised(),
         Err(SuperblockError::ParentUnknown { sequence: 7 })
@@ -301,7 +302,7 @@ fn a_stored_level_makes_version_2_and_stays() {
     let (file, durable) = promised(1);
     let pending = durable.store_level(Level::SENDER_TIME);
     let file = file.all(&pending);
-    let file = file.all(&pending.done().promise(ballot(2), None));
+    let file = file.all(&pending.confirm_durable().promise(ballot(2), None));
     assert_eq!(hex(&file.copy(2)[24..28]), "02000000");
     assert_eq!(
         hex(&file.copy(2)[HEAD_BYTES..HEAD_BYTES + 12]),
@@ -322,7 +323,7 @@ fn one_copy_with_an_unknown_level_or_version_is_refused() {
     for (at, error) in cases {
         let (mut file, mut copy) = (file.clone(), file.copy(0).to_vec());
         copy[at] += 1;
-        put_check(&mut copy);
+        put_checksum(&mut copy);
         let bytes = copy.into();
         file.write(&CopyWrite { offset: 0, bytes });
         assert_eq!(file.promised(), Err(error));

@@ -7,7 +7,9 @@ use crate::replica::record::{Record, RecoveredState};
 use crate::wal::damage::{DamageKind, LogDamage};
 use crate::wal::recovery::{LogTail, SnapshotFloor, SnapshotMissing};
 use crate::wal::superblock::{Superblock, open};
-use crate::wal::testing::{DiskImage, LogModel, WrittenLog, accepted, durable, entry, superblock};
+use crate::wal::testing::{
+    DiskImage, LogModel, WrittenLog, accepted, durable_superblock, entry, superblock,
+};
 use alloc::vec::Vec;
 use core::time::Duration;
 
@@ -35,8 +37,8 @@ fn log_of(slots: u64, rng: &mut Rng) -> WrittenLog {
 
 /// What a disk does: it writes the superblock first, and then removes the segments.
 fn truncate(log: &mut WrittenLog, upto: Slot) -> Superblock {
-    let first = log.writer.first_needed(upto);
-    let next = durable().truncate(first, upto).done();
+    let first = log.writer.first_needed_segment(upto);
+    let next = durable_superblock().truncate(first, upto).confirm_durable();
     log.image.0.retain(|number, _| *number >= first);
     log.writer.forget_before(first);
     let mut superblock = superblock();
@@ -49,12 +51,12 @@ fn recover(image: &DiskImage, superblock: &Superblock, whole: u64) -> Result<Log
     let whole = Slot::new(whole);
     image.recover_above(
         superblock,
-        SnapshotFloor::of(superblock, whole, whole).unwrap(),
+        SnapshotFloor::from_snapshots(superblock, whole, whole).unwrap(),
     )
 }
 
 /// Whether the recovered log matches the model above `floor`.
-fn says(recovered: &RecoveredState, model: &LogModel, floor: u64) -> bool {
+fn is_equal_to_model(recovered: &RecoveredState, model: &LogModel, floor: u64) -> bool {
     let decided = model.decided().max(Slot::new(floor));
     let mut accepted = model.accepted();
     accepted.retain(|held| held.slot > decided);
@@ -62,19 +64,19 @@ fn says(recovered: &RecoveredState, model: &LogModel, floor: u64) -> bool {
 }
 
 /// Checks that every decided slot above `floor` is loaded as it was written.
-fn loads(log: &WrittenLog, floor: u64) {
+fn assert_loads_decided(log: &WrittenLog, floor: u64) {
     let mut next = Slot::new(floor + 1);
     while next <= log.model.decided() {
-        let mut plan = log.writer.index().plan(next, log.model.decided());
+        let mut plan = log.writer.index().plan_read(next, log.model.decided());
         while let Some(piece) = plan.next_piece() {
             let from = piece.offset as usize;
             let bytes = &log.image.0[&piece.segment][from..from + piece.len as usize];
-            plan.take(&piece, bytes).unwrap();
+            plan.collect_entries(&piece, bytes).unwrap();
         }
         let entries = plan.finish();
         assert!(!entries.is_empty(), "slot {next} is in the log");
         for found in entries {
-            assert_eq!(log.model.best(next).unwrap().1, &found);
+            assert_eq!(log.model.best_value(next).unwrap().1, &found);
             next = next.next();
         }
     }
@@ -87,29 +89,32 @@ fn what_is_above_the_snapshot_is_recovered_as_if_nothing_had_gone() {
     for round in 0..60 {
         let slots = 20 + rng.below(60);
         let mut log = log_of(slots, &mut rng);
-        let (mut below, mut number) = (0, log.number());
+        let (mut below, mut number) = (0, log.last_record_number());
         for _ in 0..3 {
             let upto = below + rng.below(log.model.decided().get() - below + 1);
             below = upto;
             let superblock = truncate(&mut log, Slot::new(upto));
             removed += superblock.first_segment.get() - 1;
-            loads(&log, upto);
+            assert_loads_decided(&log, upto);
             // The snapshot may be newer than the one for which the log was truncated.
             let whole = upto + rng.below(log.model.decided().get() - upto + 3);
             let tail = recover(&log.image, &superblock, whole).unwrap();
-            let (recovered, writer) = tail.done();
-            assert!(says(&recovered, &log.model, whole), "round {round}");
+            let (recovered, writer) = tail.confirm_durable();
+            assert!(
+                is_equal_to_model(&recovered, &log.model, whole),
+                "round {round}"
+            );
             // The log continues with the writer that wrote it, or after a restart.
             if rng.below(2) == 0 {
                 log.writer = writer;
                 number = RecordNo::default();
             }
-            log.go_on(number);
-            let next = log.model.top().max(whole) + 1;
+            log.continue_after(number);
+            let next = log.model.highest_slot().max(whole) + 1;
             log.append(accepted(2, next, entry(next, 3, 900)));
             log.sync();
-            number = log.number();
-            loads(&log, whole);
+            number = log.last_record_number();
+            assert_loads_decided(&log, whole);
         }
     }
     assert!(removed > 50, "{removed} segments were removed");
@@ -122,14 +127,14 @@ fn only_segments_without_a_record_above_go() {
     let last = log.writer.segment();
     for upto in 0..=40 {
         let upto = Slot::new(upto);
-        let first = log.writer.first_needed(upto);
+        let first = log.writer.first_needed_segment(upto);
         assert!(first <= last, "the segment that is written to stays");
         for group in log.groups.iter().filter(|group| group.segment < first) {
             let slots = log.slots_of(group);
             assert!(slots.iter().all(|slot| *slot <= upto), "{upto}: {slots:?}");
         }
     }
-    assert!(log.writer.first_needed(Slot::new(40)) >= last.before());
+    assert!(log.writer.first_needed_segment(Slot::new(40)) >= last.before());
     // A late acceptance of a high slot keeps everything from its segment on.
     log.append(accepted(3, 90, entry(90, 1, 10)));
     log.sync();
@@ -138,8 +143,8 @@ fn only_segments_without_a_record_above_go() {
         log.append(accepted(3, 41, entry(41, 1, 5000)));
         log.sync();
     }
-    assert_eq!(log.writer.first_needed(Slot::new(89)), kept);
-    assert!(log.writer.first_needed(Slot::new(90)) > kept);
+    assert_eq!(log.writer.first_needed_segment(Slot::new(89)), kept);
+    assert!(log.writer.first_needed_segment(Slot::new(90)) > kept);
 }
 
 /// The group that starts a segment may not be synced yet, so the log can't begin with it.
@@ -153,9 +158,9 @@ fn a_segment_that_was_just_opened_is_not_the_first() {
         log.sync();
     }
     let all = Slot::new(slot);
-    assert_eq!(log.writer.first_needed(all), SegmentNo::new(1));
-    log.trail();
-    assert_eq!(log.writer.first_needed(all), SegmentNo::new(2));
+    assert_eq!(log.writer.first_needed_segment(all), SegmentNo::new(1));
+    log.write_trailing_seal();
+    assert_eq!(log.writer.first_needed_segment(all), SegmentNo::new(2));
 }
 
 #[test]
@@ -169,10 +174,10 @@ fn a_log_above_no_snapshot_is_refused_with_the_one_that_is_missing() {
             needed: Slot::new(40),
             found: whole,
         };
-        let floor = SnapshotFloor::of(&superblock, whole, whole);
+        let floor = SnapshotFloor::from_snapshots(&superblock, whole, whole);
         assert_eq!(floor.unwrap_err(), missing);
     }
-    assert!(SnapshotFloor::of(&superblock, Slot::new(40), Slot::new(40)).is_ok());
+    assert!(SnapshotFloor::from_snapshots(&superblock, Slot::new(40), Slot::new(40)).is_ok());
 }
 
 /// An older snapshot is not enough, even if the log continues from it. The newer one may have
@@ -184,7 +189,7 @@ fn a_snapshot_that_has_a_name_must_be_whole() {
         needed: Slot::new(30),
         found: Slot::new(10),
     };
-    let floor = SnapshotFloor::of(&superblock, Slot::new(10), Slot::new(30));
+    let floor = SnapshotFloor::from_snapshots(&superblock, Slot::new(10), Slot::new(30));
     assert_eq!(floor.unwrap_err(), missing);
 }
 
@@ -204,7 +209,9 @@ fn a_hole_between_the_snapshot_and_what_is_decided_is_refused() {
         assert_eq!(damage.problem, DamageKind::SlotMissing { upto }, "{whole}");
     }
     for whole in [7, 9, 20] {
-        let (recovered, _) = recover(&log.image, &superblock, whole).unwrap().done();
+        let (recovered, _) = recover(&log.image, &superblock, whole)
+            .unwrap()
+            .confirm_durable();
         assert_eq!(recovered.decided, Slot::new(whole.max(9)));
     }
 }
@@ -257,13 +264,13 @@ fn segments_that_were_to_go_are_not_read() {
     // The superblock was written, but the power failed before a file was removed.
     let mut left = whole_image;
     left.segment(SegmentNo::new(1)).fill(0xee);
-    let (recovered, _) = recover(&left, &superblock, 40).unwrap().done();
-    assert!(says(&recovered, &log.model, 40));
+    let (recovered, _) = recover(&left, &superblock, 40).unwrap().confirm_durable();
+    assert!(is_equal_to_model(&recovered, &log.model, 40));
 }
 
 #[test]
 fn the_superblock_remembers_what_was_relied_on() {
-    let change = durable().truncate(SegmentNo::new(3), Slot::new(77));
+    let change = durable_superblock().truncate(SegmentNo::new(3), Slot::new(77));
     let copies: Vec<_> = change.writes().iter().map(|write| &*write.bytes).collect();
     assert_eq!(
         copies[0][112..128],
@@ -278,6 +285,8 @@ fn the_superblock_remembers_what_was_relied_on() {
 #[test]
 #[should_panic(expected = "what was removed from the log does not come back")]
 fn what_was_removed_does_not_come_back() {
-    let durable = durable().truncate(SegmentNo::new(3), Slot::new(77)).done();
+    let durable = durable_superblock()
+        .truncate(SegmentNo::new(3), Slot::new(77))
+        .confirm_durable();
     let _ = durable.truncate(SegmentNo::new(2), Slot::new(80));
 }

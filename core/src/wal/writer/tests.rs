@@ -46,7 +46,9 @@ fn groups_follow_each_other_and_never_span_segments() {
     let mut next = (SegmentNo::new(1), 0);
     for group in &log.groups {
         let len = group.bytes.len() as u64;
-        assert!(len.is_multiple_of(4096) && group.offset + len <= SIZES.of(group.segment));
+        assert!(
+            len.is_multiple_of(4096) && group.offset + len <= SIZES.segment_bytes(group.segment)
+        );
         if group.segment == next.0 {
             assert_eq!(group.offset, next.1);
         } else {
@@ -89,13 +91,13 @@ fn a_trailing_seal_follows_once() {
         "the seal of the group will do"
     );
     assert_eq!(writer.seal().unwrap().through, RecordNo::new(1));
-    assert!(writer.wants_trailing_seal());
+    assert!(writer.needs_trailing_seal());
     let group = writer.trailing_seal().unwrap();
     assert_eq!(
         (group.through, group.bytes.len()),
         (RecordNo::new(1), SECTOR_BYTES)
     );
-    assert!(!writer.wants_trailing_seal());
+    assert!(!writer.needs_trailing_seal());
 }
 
 #[test]

@@ -8,7 +8,9 @@ use super::registers::{RegisterError, Registers, bad_value};
 use super::server_connection::OpenRequest;
 use super::session_contents::put_session_contents;
 use super::views::{put_lock, put_position, put_verdict};
-use super::{StreamError, cut, opcodes as n, put_execute, put_fixed, put_flag, put_int, put_text};
+use super::{
+    StreamError, opcodes as n, put_execute, put_fixed, put_flag, put_int, put_text, truncate_text,
+};
 use crate::base::ids::{Fence, NodeId, RequestId, Slot, Version};
 use crate::base::time::ClusterTime;
 use crate::base::token::Token;
@@ -92,7 +94,7 @@ schema! { native_answers [messages!] {
 }}
 
 /// Reads an answer that the log decided.
-pub(super) fn decided(
+pub(super) fn read_decided(
     registers: &Registers,
     end: u16,
     item: Option<Box<ItemView>>,
@@ -115,7 +117,7 @@ pub(super) struct ReplyAddress {
 }
 
 impl ReplyAddress {
-    pub(super) fn begin(self, out: &mut BytesMut) {
+    pub(super) fn put_prefix(self, out: &mut BytesMut) {
         put_int(out, n::STREAM_ID, self.stream.into());
         put_fixed(out, n::REQUEST_ID, &self.id.get().to_be_bytes());
     }
@@ -123,7 +125,7 @@ impl ReplyAddress {
 
 /// Writes the first answer of a connection, which also answers `HELLO`.
 pub(super) fn put_hello(out: &mut BytesMut, to: ReplyAddress, config: &Config) {
-    to.begin(out);
+    to.put_prefix(out);
     config.cluster().put(out, n::CLUSTER_ID);
     put_int(out, n::SERVER_ID, config.me().get());
     put_int(out, n::VERSION, super::VERSION.into());
@@ -136,59 +138,69 @@ pub(super) fn put_hello(out: &mut BytesMut, to: ReplyAddress, config: &Config) {
     ] {
         put_int(out, n::CAPABILITY, capability.into());
     }
-    put_mark(out, config.shared());
+    put_config_version(out, config.shared());
     put_execute(out, n::HELLO);
 }
 
 /// Writes the answer to `PING`.
 pub(super) fn put_pong(out: &mut BytesMut, to: ReplyAddress, config: &Config) {
-    to.begin(out);
-    put_mark(out, config.shared());
+    to.put_prefix(out);
+    put_config_version(out, config.shared());
     put_execute(out, n::PONG);
 }
 
 /// Writes an answer that consists of its last command alone.
-pub(super) fn put_plain(out: &mut BytesMut, to: ReplyAddress, execute: u16) {
-    to.begin(out);
+pub(super) fn put_empty_answer(out: &mut BytesMut, to: ReplyAddress, execute: u16) {
+    to.put_prefix(out);
     put_execute(out, execute);
 }
 
 /// Writes a refusal by the protocol itself.
-pub(super) fn put_bad(out: &mut BytesMut, to: ReplyAddress, execute: u16, bad: RegisterError) {
-    to.begin(out);
+pub(super) fn put_register_error(
+    out: &mut BytesMut,
+    to: ReplyAddress,
+    execute: u16,
+    bad: RegisterError,
+) {
+    to.put_prefix(out);
     if bad.code == codes::INVALID_COMMAND {
         put_int(out, n::INVALID_COMMAND, bad.number.into());
     }
     if bad.code == codes::UNKNOWN_ZONE {
         put_code(out, bad.code, bad.what); // a mistake of a user, not of a program
     } else {
-        let text = alloc::format!("{} {:#06x}: {}", name(bad.number), bad.number, bad.what);
+        let text = alloc::format!(
+            "{} {:#06x}: {}",
+            command_name(bad.number),
+            bad.number,
+            bad.what
+        );
         put_code(out, bad.code, text.trim_start());
     }
-    put_execute(out, failed(execute));
+    put_execute(out, failure_opcode(execute));
 }
 
 /// Writes why the stream is not read any further.
 pub(super) fn put_stream_error(out: &mut BytesMut, to: ReplyAddress, error: StreamError) {
-    to.begin(out);
+    to.put_prefix(out);
     let (code, number) = match error {
         StreamError::TooLong { command, .. } => (codes::TOO_LONG, command),
         StreamError::BadStream { .. } => (codes::BAD_STREAM, n::STREAM_ID),
     };
-    let text = alloc::format!("{}: {error}", name(number));
+    let text = alloc::format!("{}: {error}", command_name(number));
     put_code(out, code, text.trim_start_matches(": "));
     put_execute(out, n::REJECTED);
 }
 
 /// The name of the command with this number. Empty if this version does not know it.
-fn name(number: u16) -> &'static str {
+fn command_name(number: u16) -> &'static str {
     let found = n::ALL.iter().find(|(known, ..)| *known == number);
     found.map_or("", |(_, name, _)| name)
 }
 
 /// Writes the answer to an open request.
 pub(super) fn put_reply(out: &mut BytesMut, open: &OpenRequest, config: &Config, reply: &Reply) {
-    open.to.begin(out);
+    open.to.put_prefix(out);
     let end = match reply {
         Reply::Decided {
             answer,
@@ -209,8 +221,8 @@ pub(super) fn put_reply(out: &mut BytesMut, open: &OpenRequest, config: &Config,
         | Reply::Limits { slot, stamp, .. }
         | Reply::Items { slot, stamp, .. }
         | Reply::Queues { slot, stamp, .. } => {
-            let end = put_read(out, reply);
-            put_seen(out, *slot, *stamp, open.is_stale);
+            let end = put_query_result(out, reply);
+            put_read_point(out, *slot, *stamp, open.is_stale);
             end
         }
         Reply::Resumed => {
@@ -227,7 +239,7 @@ pub(super) fn put_reply(out: &mut BytesMut, open: &OpenRequest, config: &Config,
             contents,
             tokens,
             slot,
-        } => put_had(out, contents, tokens, *slot),
+        } => put_session_answer(out, contents, tokens, *slot),
         Reply::Me { user, slot, .. } => put_user(out, user, *slot),
         // Only HTTP asks for these.
         Reply::Config { .. }
@@ -239,14 +251,14 @@ pub(super) fn put_reply(out: &mut BytesMut, open: &OpenRequest, config: &Config,
             if let Failure::Late { slot } = failure {
                 slot.put(out, n::LOG_INDEX);
             }
-            failed(open.execute)
+            failure_opcode(open.execute)
         }
     };
     put_execute(out, end);
 }
 
 /// Writes what a query has read, and returns the command that ends the answer.
-fn put_read(out: &mut BytesMut, reply: &Reply) -> u16 {
+fn put_query_result(out: &mut BytesMut, reply: &Reply) -> u16 {
     match reply {
         Reply::Lock { view, .. } => {
             put_lock(out, view);
@@ -305,13 +317,17 @@ fn put_read(out: &mut BytesMut, reply: &Reply) -> u16 {
 }
 
 fn put_user(out: &mut BytesMut, user: &str, slot: Slot) -> u16 {
-    put_text(out, n::USERNAME, cut(n::USERNAME, user.as_bytes()));
+    put_text(
+        out,
+        n::USERNAME,
+        truncate_text(n::USERNAME, user.as_bytes()),
+    );
     slot.put(out, n::LOG_INDEX);
     n::AUTHENTICATE
 }
 
 /// Writes what a session has, or that there is no such session.
-fn put_had(
+fn put_session_answer(
     out: &mut BytesMut,
     contents: &Result<SessionContents, Refusal>,
     tokens: &[Token],
@@ -329,14 +345,14 @@ fn put_had(
 }
 
 /// Writes the slot and the time at which a read is true, and whether it may be outdated.
-fn put_seen(out: &mut BytesMut, slot: Slot, stamp: ClusterTime, is_stale: bool) {
+fn put_read_point(out: &mut BytesMut, slot: Slot, stamp: ClusterTime, is_stale: bool) {
     put_flag(out, n::STALE, is_stale);
     put_int(out, n::LOG_INDEX, slot.get());
     put_int(out, n::AGREED_TIME_NS, stamp.as_nanos());
 }
 
 /// Whether a reply is the last one to its request.
-pub(super) const fn is_last(reply: &Reply) -> bool {
+pub(super) const fn is_final_reply(reply: &Reply) -> bool {
     !matches!(
         reply,
         Reply::Decided {
@@ -348,13 +364,13 @@ pub(super) const fn is_last(reply: &Reply) -> bool {
 
 /// Writes the version of the shared configuration that the server has. A client with an earlier
 /// version then asks for the servers.
-pub(super) fn put_mark(out: &mut BytesMut, shared: &SharedConfig) {
-    let mark = shared.mark();
+pub(super) fn put_config_version(out: &mut BytesMut, shared: &SharedConfig) {
+    let mark = shared.version();
     put_int(out, n::CONFIG_ID, mark.change.get());
     put_int(out, n::CONFIG_HASH, mark.hash);
 }
 
-const fn failed(execute: u16) -> u16 {
+const fn failure_opcode(execute: u16) -> u16 {
     match execute {
         n::SET_LOCK | n::SET_LOCK_WAIT => n::LOCK_FAILED,
         _ => n::REJECTED,
@@ -375,11 +391,11 @@ fn put_decided(
     };
     token.put(out, register);
     if matches!(answer, Answer::KeptAlive { .. }) {
-        put_mark(out, config.shared());
+        put_config_version(out, config.shared());
     }
     slot.put(out, n::LOG_INDEX);
     if end == n::REJECTED {
-        failed(execute)
+        failure_opcode(execute)
     } else {
         end
     }
@@ -435,7 +451,11 @@ fn put_code<B: BufMut>(out: &mut B, code: Code, text: &str) {
     put_int(out, n::ERROR_CODE, code.number.into());
     put_int(out, n::RETRYABLE, code.retryable.into());
     put_int(out, n::OUTCOME, code.outcome.number().into());
-    put_text(out, n::ERROR_TEXT, cut(n::ERROR_TEXT, text.as_bytes()));
+    put_text(
+        out,
+        n::ERROR_TEXT,
+        truncate_text(n::ERROR_TEXT, text.as_bytes()),
+    );
 }
 
 fn put_servers(
@@ -458,6 +478,6 @@ fn put_servers(
     config.me().put(out, n::SERVER_ID);
     applied.put(out, n::LOG_INDEX);
     digest.put(out, n::DIGEST);
-    put_mark(out, config.shared());
+    put_config_version(out, config.shared());
     n::SERVERS
 }

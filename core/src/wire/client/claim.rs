@@ -1,21 +1,21 @@
 //! Encodes and decodes claims.
 
 use super::fields::Field;
-use super::registers::{RegisterError, Registers, bad_value, missing};
+use super::registers::{RegisterError, Registers, bad_value, missing_register};
 use super::{opcodes as n, put_fixed, put_int};
 use crate::base::ids::SessionId;
 use crate::base::limits::{TTL_MS_DEFAULT, WAIT_MS_MAX};
 use crate::base::token::{Bound, PrivateKey};
-use crate::node::input::{ClientRequest, claim_said};
+use crate::node::input::{ClientRequest, claim_signing_text};
 use crate::protocol::command::{Acquire, Lifetime};
 use crate::protocol::lock_set::LockSet;
 use alloc::boxed::Box;
 use bytes::BufMut;
 
-fn life(registers: &Registers) -> Result<Lifetime, RegisterError> {
+fn read_lifetime(registers: &Registers) -> Result<Lifetime, RegisterError> {
     let session = Option::<SessionId>::get(registers, n::SESSION_ID)?;
     if session.is_some() && registers.int(n::REQUEST_SEQ).is_none() {
-        return Err(missing(n::REQUEST_SEQ));
+        return Err(missing_register(n::REQUEST_SEQ));
     }
     let ttl_ms = registers.int(n::TTL_MS);
     let lease = Lifetime::Lease {
@@ -26,13 +26,13 @@ fn life(registers: &Registers) -> Result<Lifetime, RegisterError> {
         None if session.is_none() || ttl_ms.is_some() => lease,
         Some(1) => ttl_ms.map_or(Lifetime::Static, |ms| Lifetime::Fixed { ms }),
         None | Some(2) if session.is_some() => Lifetime::Session,
-        None | Some(2) => return Err(missing(n::SESSION_ID)),
+        None | Some(2) => return Err(missing_register(n::SESSION_ID)),
         Some(_) => return Err(bad_value(n::LIFE, "no such life")),
     })
 }
 
-pub(super) fn acquire(registers: &Registers, execute: u16) -> Result<Acquire, RegisterError> {
-    let life = life(registers)?;
+pub(super) fn read_acquire(registers: &Registers, execute: u16) -> Result<Acquire, RegisterError> {
+    let life = read_lifetime(registers)?;
     let wait_ms = registers.int(n::LOCK_WAIT_TIMEOUT_MS);
     let wait_ms = match execute {
         n::SET_LOCK_WAIT => wait_ms.unwrap_or(WAIT_MS_MAX),
@@ -84,7 +84,7 @@ pub(super) fn put_acquire<B: BufMut>(out: &mut B, acquire: &Acquire) -> u16 {
 }
 
 /// The key and the signature of a claim that is signed.
-pub(super) fn claimant(
+pub(super) fn read_claimant(
     registers: &Registers,
     ask: &ClientRequest,
 ) -> Result<Option<Box<Bound>>, RegisterError> {
@@ -98,7 +98,7 @@ pub(super) fn claimant(
 /// Writes the signature of a claim. Writes nothing for another request.
 pub(super) fn put_signature<B: BufMut>(out: &mut B, ask: &ClientRequest, by: &PrivateKey) {
     if let ClientRequest::Acquire(claim) = ask {
-        let said = claim_said(&claim.parts, &by.public());
+        let said = claim_signing_text(&claim.parts, &by.public());
         put_fixed(out, n::UNLOCK_SIGNATURE, &by.sign_bytes(said.as_bytes()).0);
     }
 }

@@ -1,13 +1,13 @@
 //! The client's half of a connection: encodes requests, and decodes answers.
 
-use super::answers::decided;
+use super::answers::read_decided;
 use super::claim::put_signature;
 use super::fields::{Field, Fields};
 use super::limits_and_queues::WorkRows;
 use super::opcodes::{self as n, CommandRole};
-use super::registers::{RegisterError, Registers, missing};
+use super::registers::{RegisterError, Registers, missing_register};
 use super::session_contents::SessionContentRows;
-use super::user::authenticated;
+use super::user::read_authenticated;
 use super::views::HolderRow;
 use super::{ANSWER_BYTES_MAX, Param, StreamError, events, lex, put_execute, put_fixed, requests};
 use crate::base::ids::{ChangeId, ClusterId, NodeId, RequestId, SessionId, Slot, TraceId};
@@ -260,7 +260,7 @@ pub struct ClientConnection {
 impl ClientConnection {
     /// Creates the client's half of a connection. With a `key`, its claims ask for tokens that are
     /// useless without that key.
-    pub fn bound_to(key: Option<PrivateKey>) -> Self {
+    pub fn with_key(key: Option<PrivateKey>) -> Self {
         Self {
             key,
             ..Self::default()
@@ -276,24 +276,24 @@ impl ClientConnection {
 
     /// Sends this trace identifier with each request, for the servers' logs.
     #[must_use]
-    pub fn traced(self, trace: TraceId) -> Self {
+    pub fn with_trace(self, trace: TraceId) -> Self {
         Self { trace, ..self }
     }
 
     /// Writes a request. For `RetryIdentity::Key` the key is `id`. Panics if a request in a session proves
     /// a grant of another session.
-    pub fn ask(
+    pub fn write_request(
         &mut self,
         id: RequestId,
         client: &RetryIdentity,
         ask: &ClientRequest,
         out: &mut BytesMut,
     ) {
-        self.ask_timed(id, client, ask, RequestTiming::default(), out);
+        self.write_timed_request(id, client, ask, RequestTiming::default(), out);
     }
 
-    /// Like [`Self::ask`], for a request that names the answer and the renewal that it follows.
-    pub fn ask_timed(
+    /// Like [`Self::write_request`], for a request that names the answer and the renewal that it follows.
+    pub fn write_timed_request(
         &mut self,
         id: RequestId,
         client: &RetryIdentity,
@@ -301,7 +301,7 @@ impl ClientConnection {
         timing: RequestTiming,
         out: &mut BytesMut,
     ) {
-        self.begin(out);
+        self.write_preamble(out);
         timing.sent_after.put(out, n::SENT_AFTER);
         timing.follows.put(out, n::RENEWAL);
         let signed = self.key.as_ref().and_then(|key| ask.signed(key));
@@ -317,24 +317,24 @@ impl ClientConnection {
             put_fixed(out, n::TRACE, &trace.0.to_be_bytes());
         }
         let ask = signed.as_ref().unwrap_or(ask);
-        requests::put(out, &mut self.session, id, client, ask);
+        requests::put_request(out, &mut self.session, id, client, ask);
     }
 
     /// Writes a ping.
-    pub fn ping(&mut self, id: RequestId, out: &mut BytesMut) {
+    pub fn write_ping(&mut self, id: RequestId, out: &mut BytesMut) {
         put_fixed(out, n::REQUEST_ID, &id.get().to_be_bytes());
         put_execute(out, n::PING);
     }
 
     /// Asks the server to confirm that it belongs to `cluster`.
-    pub fn hello(&mut self, id: RequestId, cluster: ClusterId, out: &mut BytesMut) {
+    pub fn write_hello(&mut self, id: RequestId, cluster: ClusterId, out: &mut BytesMut) {
         put_fixed(out, n::REQUEST_ID, &id.get().to_be_bytes());
         cluster.put(out, n::CLUSTER_ID);
         put_execute(out, n::HELLO);
     }
 
     /// The last version of the shared configuration that the server reported.
-    pub const fn mark(&self) -> Option<ConfigVersion> {
+    pub const fn config_version(&self) -> Option<ConfigVersion> {
         self.mark
     }
 
@@ -345,7 +345,7 @@ impl ClientConnection {
 
     /// Takes the next complete answer from the front of `bytes`. It may be called again after an
     /// [`AnswerError::Answer`].
-    pub fn read(&mut self, bytes: &mut BytesMut) -> Result<Option<Response>, AnswerError> {
+    pub fn read_response(&mut self, bytes: &mut BytesMut) -> Result<Option<Response>, AnswerError> {
         while let Some((command, len)) = lex(bytes)? {
             self.answer_bytes += len;
             if self.answer_bytes > ANSWER_BYTES_MAX {
@@ -361,29 +361,29 @@ impl ClientConnection {
             }
             bytes.advance(len);
             if kind == CommandRole::Row
-                && let Err(bad) = self.row(number)
+                && let Err(bad) = self.decode_row(number)
             {
                 self.wrong.get_or_insert((number, bad));
                 self.registers.clear_row();
             }
             if matches!(kind, CommandRole::Execute | CommandRole::Answer) {
-                return self.end(number).map(Some);
+                return self.decode_response(number).map(Some);
             }
         }
         Ok(None)
     }
 
     /// Decodes the answer that the command `end` ends.
-    fn end(&mut self, end: u16) -> Result<Response, AnswerError> {
+    fn decode_response(&mut self, end: u16) -> Result<Response, AnswerError> {
         let id = self.registers.request_id();
-        self.mark = mark(&self.registers).or(self.mark);
+        self.mark = read_config_version(&self.registers).or(self.mark);
         let log_index = self.registers.int(n::LOG_INDEX).map(Slot::new);
         self.log_index = log_index.or(self.log_index);
         // A refusal is usable without its rows, which name only some of the holders.
         let is_refusal = matches!(end, n::REJECTED | n::LOCK_FAILED);
         let message = match self.wrong {
             Some(wrong) if !is_refusal => Err(wrong),
-            Some(_) | None => self.message(end).map_err(|bad| (end, bad)),
+            Some(_) | None => self.decode_message(end).map_err(|bad| (end, bad)),
         };
         self.clear();
         let message = message.map_err(|(answer, bad)| AnswerError::Answer {
@@ -410,9 +410,9 @@ impl ClientConnection {
     }
 
     /// Ends a row, and clears its registers. The request stays.
-    fn row(&mut self, number: u16) -> Result<(), RegisterError> {
+    fn decode_row(&mut self, number: u16) -> Result<(), RegisterError> {
         if number == n::ADD_KEY {
-            return self.registers.add_part();
+            return self.registers.add_key_to_claim();
         }
         let registers = &self.registers;
         match number {
@@ -432,12 +432,12 @@ impl ClientConnection {
                 });
             }
             n::LIMIT_ROW | n::ITEM_ROW | n::QUEUE_ROW => {
-                let holders = self.blockers();
+                let holders = self.take_blockers();
                 self.work.add(&self.registers, number, holders)?;
             }
             n::GRANT_ROW => self.had.add_grant(registers)?,
             n::TICKET_ROW => self.had.add_waiting(registers)?,
-            n::EVENT_ROW => match events::transition(registers)? {
+            n::EVENT_ROW => match events::read_lock_event(registers)? {
                 Some(transition) => self.transitions.push(transition),
                 None => self.is_event_skipped = true,
             },
@@ -447,7 +447,7 @@ impl ClientConnection {
         Ok(())
     }
 
-    fn message(&mut self, end: u16) -> Result<ServerMessage, RegisterError> {
+    fn decode_message(&mut self, end: u16) -> Result<ServerMessage, RegisterError> {
         let registers = &self.registers;
         Ok(match end {
             n::HELLO => ServerMessage::Hello {
@@ -461,13 +461,15 @@ impl ClientConnection {
                 session: Field::get(registers, n::SESSION_ID)?,
             },
             n::QUERY => {
-                let view = self.locks.pop().ok_or(missing(n::LOCK_ROW))?;
+                let view = self.locks.pop().ok_or(missing_register(n::LOCK_ROW))?;
                 ServerMessage::Lock(read_point(registers)?, view)
             }
-            n::VERIFY => ServerMessage::Verdict(read_point(registers)?, self.verdict()?),
-            n::LIST => ServerMessage::Locks(read_point(registers)?, self.page()?),
-            n::PLACE => ServerMessage::Position(read_point(registers)?, self.place()?),
-            n::EXPLAIN => ServerMessage::Explained(read_point(registers)?, self.explained()?),
+            n::VERIFY => ServerMessage::Verdict(read_point(registers)?, self.decode_verdict()?),
+            n::LIST => ServerMessage::Locks(read_point(registers)?, self.decode_page()?),
+            n::PLACE => ServerMessage::Position(read_point(registers)?, self.decode_position()?),
+            n::EXPLAIN => {
+                ServerMessage::Explained(read_point(registers)?, self.decode_explained()?)
+            }
             n::WATCH => ServerMessage::Events {
                 slot: Field::get(registers, n::LOG_INDEX)?,
                 stamp: Field::get(registers, n::AGREED_TIME_NS)?,
@@ -480,22 +482,22 @@ impl ClientConnection {
             },
             n::LIST_LIMITS | n::LIST_ITEMS | n::LIST_QUEUES => {
                 let more = registers.flag(n::MORE)?;
-                self.work.end(end, read_point(registers)?, more)
+                self.work.finish(end, read_point(registers)?, more)
             }
-            n::BELONGINGS => self.had.end(registers)?,
+            n::BELONGINGS => self.had.finish(registers)?,
             n::SERVERS => ServerMessage::Servers {
                 by: Field::get(registers, n::SERVER_ID)?,
                 applied: Field::get(registers, n::LOG_INDEX)?,
                 digest: Field::get(registers, n::DIGEST)?,
                 servers: core::mem::take(&mut self.servers),
             },
-            n::AUTHENTICATE => authenticated(registers)?,
-            n::REJECTED | n::LOCK_FAILED => ServerMessage::Rejected(self.rejection()?),
-            _ => decided(registers, end, self.work.item())?,
+            n::AUTHENTICATE => read_authenticated(registers)?,
+            n::REJECTED | n::LOCK_FAILED => ServerMessage::Rejected(self.decode_rejection()?),
+            _ => read_decided(registers, end, self.work.take_item())?,
         })
     }
 
-    fn verdict(&mut self) -> Result<Verdict, RegisterError> {
+    fn decode_verdict(&mut self) -> Result<Verdict, RegisterError> {
         Ok(Verdict {
             key: Field::get(&self.registers, n::LOCK_NAME)?,
             fence: Field::get(&self.registers, n::FENCE)?,
@@ -504,14 +506,14 @@ impl ClientConnection {
         })
     }
 
-    fn page(&mut self) -> Result<Page, RegisterError> {
+    fn decode_page(&mut self) -> Result<Page, RegisterError> {
         let more = self.registers.flag(n::MORE)?;
         let locks = core::mem::take(&mut self.locks);
         Ok(Page { more, locks })
     }
 
     /// The position of a ticket. `None` if it does not wait any more.
-    fn place(&mut self) -> Result<Option<PositionView>, RegisterError> {
+    fn decode_position(&mut self) -> Result<Option<PositionView>, RegisterError> {
         let Some(position) = self.registers.int(n::POSITION) else {
             return Ok(None);
         };
@@ -523,26 +525,26 @@ impl ClientConnection {
         }))
     }
 
-    fn explained(&mut self) -> Result<Explained, RegisterError> {
+    fn decode_explained(&mut self) -> Result<Explained, RegisterError> {
         Ok(match self.registers.int(n::POSITION) {
             Some(0) => Explained::Get(Field::get(&self.registers, n::ADD_KEY)?),
             Some(position) => Explained::Wait {
                 position,
-                by: self.blockers(),
+                by: self.take_blockers(),
             },
             None if self.registers.int(n::ERROR_CODE).is_none() => Explained::Do {
-                ends: self.blockers(),
+                ends: self.take_blockers(),
             },
-            None => Explained::Fail(self.rejection()?),
+            None => Explained::Fail(self.decode_rejection()?),
         })
     }
 
-    fn blockers(&mut self) -> Vec<Blocker> {
+    fn take_blockers(&mut self) -> Vec<Blocker> {
         self.holders.drain(..).map(|row| row.blocker).collect()
     }
 
-    fn rejection(&mut self) -> Result<Rejection, RegisterError> {
-        let by = self.blockers();
+    fn decode_rejection(&mut self) -> Result<Rejection, RegisterError> {
+        let by = self.take_blockers();
         let registers = &self.registers;
         Ok(Rejection {
             code: Field::get(registers, n::ERROR_CODE)?,
@@ -565,7 +567,7 @@ fn read_point(registers: &Registers) -> Result<ReadPoint, RegisterError> {
 }
 
 /// A server without `CONFIG_HASH` is of an earlier version and reports no configuration.
-fn mark(registers: &Registers) -> Option<ConfigVersion> {
+fn read_config_version(registers: &Registers) -> Option<ConfigVersion> {
     Some(ConfigVersion {
         change: ChangeId::new(registers.int(n::CONFIG_ID)?),
         hash: registers.int(n::CONFIG_HASH)?,

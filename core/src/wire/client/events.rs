@@ -87,30 +87,30 @@ impl Field for EventId {
 }
 
 /// Reads a request that waits for an event. Only this server answers it.
-pub(super) fn watch(registers: &Registers, execute: u16) -> Result<Watch, RegisterError> {
+pub(super) fn read_watch(registers: &Registers, execute: u16) -> Result<Watch, RegisterError> {
     let what = if execute == n::PLACE {
         Watched::Position {
             ticket: Field::get(registers, n::TICKET)?,
             position: registers.int(n::POSITION).unwrap_or_default(),
         }
     } else {
-        Watched::Locks(event_query(registers)?)
+        Watched::Locks(read_event_query(registers)?)
     };
     let wait_ms = Field::get(registers, n::LOCK_WAIT_TIMEOUT_MS)?;
     Ok(Watch { what, wait_ms })
 }
 
-pub(super) fn event_query(registers: &Registers) -> Result<EventQuery, RegisterError> {
+pub(super) fn read_event_query(registers: &Registers) -> Result<EventQuery, RegisterError> {
     let limit = Option::<usize>::get(registers, n::LIMIT)?;
     Ok(EventQuery {
-        of: scope(registers)?,
+        of: read_scope(registers)?,
         after: Field::get(registers, n::MOMENT)?,
         limit: limit.unwrap_or(HISTORY_PAGE_MAX).min(HISTORY_PAGE_MAX),
     })
 }
 
 /// Reads which locks a question is about: a single one, or several by prefix and selector.
-fn scope(registers: &Registers) -> Result<Scope, RegisterError> {
+fn read_scope(registers: &Registers) -> Result<Scope, RegisterError> {
     let prefix = registers.text(n::KEY_PREFIX).cloned();
     let selector = Option::<Selector>::get(registers, n::SELECTOR)?;
     let names = [n::LOCK_NAME, n::KEY_VALUES];
@@ -157,7 +157,7 @@ pub(super) fn put_event_page(out: &mut BytesMut, page: &EventPage) {
 }
 
 /// Reads one row of an answer. `None` if this version does not know the kind of event.
-pub(super) fn transition(registers: &Registers) -> Result<Option<LockEvent>, RegisterError> {
+pub(super) fn read_lock_event(registers: &Registers) -> Result<Option<LockEvent>, RegisterError> {
     let what = LockEventKind::find(registers, n::EVENT)?;
     what.map(|_| LockEvent::get_fields(registers)).transpose()
 }

@@ -11,11 +11,11 @@
 //! | `field:[REGISTER]` | is left out if the field has its default value |
 //! | `field:{REGISTER or VALUE}` | is always written; if a message lacks it, the field has this value |
 //! | `field:{REGISTER unless FLAG}` | is needed unless the flag is 1, so that a forgotten register is an error |
-//! | `field:(REGISTER)` | was set before, by `requests::put` |
+//! | `field:(REGISTER)` | was set before, by `requests::put_request` |
 //! | `REGISTER` | is 1, by which the client confirms what it asks for |
 
-use super::registers::{RegisterError, Registers, bad_value, missing};
-use super::{cut, opcodes as n, put_execute, put_fixed, put_int, put_text};
+use super::registers::{RegisterError, Registers, bad_value, missing_register};
+use super::{opcodes as n, put_execute, put_fixed, put_int, put_text, truncate_text};
 use crate::base::ids::{
     ClusterId, Fence, ItemId, NodeId, RequestSeq, SessionId, Slot, TicketId, Version, ZoneId,
 };
@@ -41,7 +41,7 @@ pub(super) trait Field: Sized {
     fn find(from: &Registers, register: u16) -> Result<Option<Self>, RegisterError>;
 
     fn get(from: &Registers, register: u16) -> Result<Self, RegisterError> {
-        Self::find(from, register)?.ok_or(missing(register))
+        Self::find(from, register)?.ok_or(missing_register(register))
     }
 }
 
@@ -106,7 +106,7 @@ macro_rules! get_field {
         let $field = $crate::wire::client::fields::Field::get($from, n::$register)?;
     };
     ($from:ident, $register:ident) => {
-        $from.confirmed(n::$register)?;
+        $from.check_confirmed(n::$register)?;
     };
 }
 
@@ -166,7 +166,7 @@ macro_rules! integers {
         $(impl Field for $type {
             fn put<B: BufMut>(&self, out: &mut B, register: u16) {
                 let $value = *self;
-                put_int(out, register, u64::min($number, largest(register)));
+                put_int(out, register, u64::min($number, register_max(register)));
             }
 
             fn find(from: &Registers, register: u16) -> Result<Option<Self>, RegisterError> {
@@ -193,7 +193,7 @@ integers! {
 }
 
 /// The largest integer that fits the register.
-const fn largest(register: u16) -> u64 {
+const fn register_max(register: u16) -> u64 {
     match register >> 12 {
         0 => 0xff,
         1 => 0xffff,
@@ -227,7 +227,7 @@ impl<T: Field> Field for Option<T> {
 
 impl Field for Bytes {
     fn put<B: BufMut>(&self, out: &mut B, register: u16) {
-        put_text(out, register, cut(register, self));
+        put_text(out, register, truncate_text(register, self));
     }
 
     fn find(from: &Registers, register: u16) -> Result<Option<Self>, RegisterError> {
@@ -243,7 +243,7 @@ impl Field for Bytes {
 /// A text that is too long is cut, perhaps inside a character.
 impl Field for String {
     fn put<B: BufMut>(&self, out: &mut B, register: u16) {
-        put_text(out, register, cut(register, self.as_bytes()));
+        put_text(out, register, truncate_text(register, self.as_bytes()));
     }
 
     fn find(from: &Registers, register: u16) -> Result<Option<Self>, RegisterError> {
@@ -258,7 +258,7 @@ impl Field for Selector {
     }
 
     fn find(from: &Registers, register: u16) -> Result<Option<Self>, RegisterError> {
-        parsed(from, register, Self::parse)
+        parse_text_register(from, register, Self::parse)
     }
 }
 
@@ -270,12 +270,12 @@ impl Field for Order {
     }
 
     fn find(from: &Registers, register: u16) -> Result<Option<Self>, RegisterError> {
-        parsed(from, register, Self::parse)
+        parse_text_register(from, register, Self::parse)
     }
 }
 
 /// Reads a value that is text.
-fn parsed<T, E>(
+fn parse_text_register<T, E>(
     from: &Registers,
     register: u16,
     parse: impl Fn(&str) -> Result<T, E>,
@@ -366,7 +366,7 @@ impl Field for LockSet {
     }
 
     fn find(from: &Registers, _: u16) -> Result<Option<Self>, RegisterError> {
-        from.parts().map(Some)
+        from.lock_set().map(Some)
     }
 }
 
@@ -521,7 +521,8 @@ impl Field for Cause {
     }
 
     fn get(from: &Registers, register: u16) -> Result<Self, RegisterError> {
-        let text = |register| parsed(from, register, |text| Ok::<_, ()>(text.to_string()));
+        let text =
+            |register| parse_text_register(from, register, |text| Ok::<_, ()>(text.to_string()));
         Ok(Self {
             by: text(n::TAKEN_BY)?.unwrap_or_default(),
             reason: text(register)?.unwrap_or_default(),
@@ -544,8 +545,8 @@ impl Field for Vec<TakenGrant> {
     }
 
     fn find(from: &Registers, register: u16) -> Result<Option<Self>, RegisterError> {
-        let fences = numbers(from, register)?.into_iter().map(Fence::new);
-        let left = numbers(from, n::TAKEN_LEFT_MS)?.into_iter();
+        let fences = read_u64_list(from, register)?.into_iter().map(Fence::new);
+        let left = read_u64_list(from, n::TAKEN_LEFT_MS)?.into_iter();
         let taken = fences.zip(left.chain(core::iter::repeat(0)));
         let taken = taken.map(|(fence, remaining_ms)| TakenGrant {
             fence,
@@ -555,7 +556,7 @@ impl Field for Vec<TakenGrant> {
     }
 }
 
-fn numbers(from: &Registers, register: u16) -> Result<Vec<u64>, RegisterError> {
+fn read_u64_list(from: &Registers, register: u16) -> Result<Vec<u64>, RegisterError> {
     let bytes = from.text(register).cloned().unwrap_or_default();
     let (numbers, rest) = bytes.as_chunks();
     if !rest.is_empty() {

@@ -101,7 +101,7 @@ impl Field for ItemFailure {
     }
 
     fn find(from: &Registers, register: u16) -> Result<Option<Self>, RegisterError> {
-        let (exit_status, reason) = cause(from)?;
+        let (exit_status, reason) = read_cause(from)?;
         let worker = Bytes::find(from, register)?;
         Ok(worker.map(|worker| Self::new(&worker, exit_status, &reason)))
     }
@@ -113,14 +113,17 @@ pub(super) fn put_cause<B: BufMut>(out: &mut B, exit_status: Option<i32>, reason
     put_field!(out, reason: [REASON]);
 }
 
-fn cause(from: &Registers) -> Result<(Option<i32>, String), RegisterError> {
+fn read_cause(from: &Registers) -> Result<(Option<i32>, String), RegisterError> {
     let reason = String::find(from, n::REASON)?.unwrap_or_default();
     Ok((i32::find(from, n::EXIT_STATUS)?, reason))
 }
 
 /// The request `ITEM_FAILED` with the cause in its registers. Earlier servers skip those.
-pub(super) fn with_cause(from: &Registers, proof: Proof) -> Result<ClientRequest, RegisterError> {
-    let (exit_status, reason) = cause(from)?;
+pub(super) fn read_failure_report(
+    from: &Registers,
+    proof: Proof,
+) -> Result<ClientRequest, RegisterError> {
+    let (exit_status, reason) = read_cause(from)?;
     Ok(ClientRequest::fail_attempt(proof, exit_status, reason))
 }
 
@@ -178,12 +181,12 @@ impl WorkRows {
     }
 
     /// The item that came with a grant.
-    pub(super) fn item(&mut self) -> Option<Box<ItemView>> {
+    pub(super) fn take_item(&mut self) -> Option<Box<ItemView>> {
         self.items.pop().map(Box::new)
     }
 
     /// The list that the command `end` ends.
-    pub(super) fn end(&mut self, end: u16, at: ReadPoint, more: bool) -> ServerMessage {
+    pub(super) fn finish(&mut self, end: u16, at: ReadPoint, more: bool) -> ServerMessage {
         fn page<T>(rows: &mut Vec<T>, more: bool) -> RowPage<T> {
             let rows = take(rows);
             RowPage { rows, more }

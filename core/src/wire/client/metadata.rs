@@ -3,7 +3,7 @@
 
 use super::fields::{Field, Fields};
 use super::opcodes as n;
-use super::registers::{RegisterError, Registers, missing};
+use super::registers::{RegisterError, Registers, missing_register};
 use crate::base::ids::Fence;
 use crate::node::input::{ClientRequest, Proof};
 use crate::protocol::command::Write;
@@ -35,9 +35,9 @@ impl Field for MetadataView {
 }
 
 /// Reads a `WRITE` request. With a token, the grant that it proves writes the data.
-pub(super) fn write(registers: &Registers) -> Result<ClientRequest, RegisterError> {
+pub(super) fn read_write_request(registers: &Registers) -> Result<ClientRequest, RegisterError> {
     let proof = match registers.bytes32(n::UNLOCK_TOKEN) {
-        None if registers.int(n::FENCE).is_some() => return Err(missing(n::UNLOCK_TOKEN)),
+        None if registers.int(n::FENCE).is_some() => return Err(missing_register(n::UNLOCK_TOKEN)),
         None => None,
         Some(_) => Some(Field::get(registers, n::UNLOCK_TOKEN)?),
     };

@@ -386,7 +386,7 @@ schema! { numbers [commands!] {
 }}
 
 /// The longest string that a command may have, in bytes. It is also defined for unknown commands.
-pub const fn cap(number: u16) -> usize {
+pub const fn text_bytes_max(number: u16) -> usize {
     match number {
         HOLDER | TAKEN_BY | FAILED_WORKER => HOLDER_BYTES_MAX,
         VALUE => VALUE_BYTES_MAX,

@@ -47,13 +47,13 @@ impl ProvedSessions {
     }
 
     /// Notes that a request uses a session. Returns false if it was not proved.
-    pub(super) fn note_use(&mut self, session: SessionId) -> bool {
+    pub(super) fn record_use(&mut self, session: SessionId) -> bool {
         let usage = self.sessions.get_mut(&session);
         usage.map(|usage| usage.last = self.now).is_some()
     }
 
     /// Whether another session fits, besides `requested` ones whose answers are due.
-    pub(super) fn make_room(&mut self, requested: usize) -> bool {
+    pub(super) fn try_reserve(&mut self, requested: usize) -> bool {
         if self.sessions.len() + requested >= SESSIONS_MAX {
             let is_in_use = |usage: &SessionUsage| {
                 self.now.since(usage.last) < Duration::from_millis(usage.ttl_ms)

@@ -13,7 +13,7 @@ use alloc::vec::Vec;
 use bytes::{Bytes, BytesMut};
 
 /// Registers that keep their value after a command executes.
-const STAYING: &[u16] = &[
+const PERSISTENT_REGISTERS: &[u16] = &[
     n::ZONE,
     n::ON_BEHALF_OF,
     n::CLIENT_NAME,
@@ -22,7 +22,7 @@ const STAYING: &[u16] = &[
 ];
 
 /// Registers that describe one key of a claim and its mode.
-const OF_ONE_KEY: &[u16] = &[
+const PER_KEY_REGISTERS: &[u16] = &[
     n::LOCK_NAME,
     n::KEY_VALUES,
     n::LOCK_MODE,
@@ -62,7 +62,7 @@ enum RegisterValue {
 pub(super) struct Registers {
     // A request sets about ten registers. A linear search is faster than a map for so few.
     set: Vec<(u16, RegisterValue)>,
-    /// Has the [`bit_of`] each of these. Most registers that a request reads are not set.
+    /// Has the [`register_bit`] each of these. Most registers that a request reads are not set.
     filter: u128,
     /// The first problem of the request that is being built. The request must not be executed
     /// without the part that could not be read.
@@ -73,7 +73,7 @@ pub(super) struct Registers {
     path_buffer: BytesMut,
 }
 
-const fn bit_of(number: u16) -> u128 {
+const fn register_bit(number: u16) -> u128 {
     1 << (number % 128)
 }
 
@@ -100,7 +100,7 @@ impl Registers {
         {
             *old = value;
         } else {
-            self.filter |= bit_of(command.number);
+            self.filter |= register_bit(command.number);
             self.set.push((command.number, value));
             assert!(
                 self.set.len() <= n::ALL.len(),
@@ -110,18 +110,18 @@ impl Registers {
     }
 
     /// Makes the next command that executes on this stream fail.
-    pub(super) fn spoil(&mut self, bad: RegisterError) {
+    pub(super) fn set_error(&mut self, bad: RegisterError) {
         self.bad.get_or_insert(bad);
     }
 
     /// The problem that makes the next command fail, if there is one.
-    pub(super) const fn spoiled(&self) -> Option<RegisterError> {
+    pub(super) const fn pending_error(&self) -> Option<RegisterError> {
         self.bad
     }
 
     /// Clears the registers after a command executed, except for those that stay.
     pub(super) fn clear_claim(&mut self) {
-        self.retain(|number| STAYING.contains(&number));
+        self.retain(|number| PERSISTENT_REGISTERS.contains(&number));
         self.bad = None;
         self.parts.clear();
     }
@@ -143,13 +143,13 @@ impl Registers {
         self.filter = 0;
         self.set.retain(|(number, _)| {
             let stays = keep(*number);
-            self.filter |= if stays { bit_of(*number) } else { 0 };
+            self.filter |= if stays { register_bit(*number) } else { 0 };
             stays
         });
     }
 
     const fn may_have(&self, number: u16) -> bool {
-        self.filter & bit_of(number) != 0
+        self.filter & register_bit(number) != 0
     }
 
     pub(super) fn has(&self, number: u16) -> bool {
@@ -231,7 +231,7 @@ impl Registers {
     }
 
     /// Checks that a register is 1. By it the client confirms that it knows the effect.
-    pub(super) fn confirmed(&self, number: u16) -> Result<(), RegisterError> {
+    pub(super) fn check_confirmed(&self, number: u16) -> Result<(), RegisterError> {
         let what =
             "the value must be 1: the lock is taken although its holder may still rely on it";
         let is_confirmed = self.flag(number)?.then_some(());
@@ -248,7 +248,7 @@ impl Registers {
     pub(super) fn mode(&self) -> Result<Mode, RegisterError> {
         let Some(permits) = self.int(n::PERMITS) else {
             if self.int(n::CAPACITY).is_some() {
-                return Err(missing(n::PERMITS));
+                return Err(missing_register(n::PERMITS));
             }
             return Ok(match self.int(n::LOCK_MODE) {
                 None | Some(0) => Mode::Exclusive,
@@ -271,16 +271,16 @@ impl Registers {
     }
 
     /// Adds the key and mode in the registers to the claim.
-    pub(super) fn add_part(&mut self) -> Result<(), RegisterError> {
+    pub(super) fn add_key_to_claim(&mut self) -> Result<(), RegisterError> {
         let (key, mode) = (self.key()?, self.mode()?);
         self.parts.push(Part { key, mode });
-        self.retain(|number| !OF_ONE_KEY.contains(&number));
+        self.retain(|number| !PER_KEY_REGISTERS.contains(&number));
         // The limits are checked for each key, so that no more is kept than a claim may have.
         let (count, bytes) = (self.parts.len(), self.parts.iter());
         let len = bytes.map(|part| part.key.as_bytes().len()).sum();
         if count > CLAIM_KEYS_MAX || len > KEY_BYTES_MAX {
             self.parts.clear();
-            return Err(no_claim(if count > CLAIM_KEYS_MAX {
+            return Err(lock_set_error(if count > CLAIM_KEYS_MAX {
                 PartsError::TooMany { count }
             } else {
                 PartsError::TooLong { len }
@@ -295,21 +295,21 @@ impl Registers {
     }
 
     /// Whether `ADD_KEY` added any key.
-    pub(super) const fn has_parts(&self) -> bool {
+    pub(super) const fn has_added_keys(&self) -> bool {
         !self.parts.is_empty()
     }
 
     /// All keys of the claim: those that `ADD_KEY` added, and the one in the registers.
-    pub(super) fn parts(&self) -> Result<LockSet, RegisterError> {
+    pub(super) fn lock_set(&self) -> Result<LockSet, RegisterError> {
         if self.parts.is_empty() {
             return Ok(LockSet::one(self.key()?, self.mode()?));
         }
         let mut parts = self.parts.clone();
-        if OF_ONE_KEY.iter().any(|number| self.has(*number)) {
+        if PER_KEY_REGISTERS.iter().any(|number| self.has(*number)) {
             let (key, mode) = (self.key()?, self.mode()?);
             parts.push(Part { key, mode });
         }
-        LockSet::new(parts).map_err(no_claim)
+        LockSet::new(parts).map_err(lock_set_error)
     }
 
     /// The key of the lock, from a path or from the canonical bytes of its pairs.
@@ -325,12 +325,12 @@ impl Registers {
                 bad_value(n::KEY_VALUES, what)
             }),
             (Some(_), Some(_)) => Err(bad_value(n::KEY_VALUES, "give a name or pairs, not both")),
-            (None, None) => Err(missing(n::LOCK_NAME)),
+            (None, None) => Err(missing_register(n::LOCK_NAME)),
         }
     }
 }
 
-const fn no_claim(why: PartsError) -> RegisterError {
+const fn lock_set_error(why: PartsError) -> RegisterError {
     let what = match why {
         PartsError::Empty => "the claim names no lock",
         PartsError::Twice => "the claim names a lock twice",
@@ -340,7 +340,7 @@ const fn no_claim(why: PartsError) -> RegisterError {
     bad_value(n::ADD_KEY, what)
 }
 
-pub(super) const fn missing(number: u16) -> RegisterError {
+pub(super) const fn missing_register(number: u16) -> RegisterError {
     RegisterError::new(codes::MISSING, number, "a register was not set")
 }
 

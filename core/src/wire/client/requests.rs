@@ -1,11 +1,11 @@
 //! Encodes requests on the client, and decodes them on the server.
 
-use super::claim::{acquire, claimant, put_acquire};
-use super::events::{event_query, put_event_query, put_watch, watch};
+use super::claim::{put_acquire, read_acquire, read_claimant};
+use super::events::{put_event_query, put_watch, read_event_query, read_watch};
 use super::fields::Field;
-use super::limits_and_queues::{put_cause, with_cause};
-use super::metadata::{put_write, write};
-use super::registers::{RegisterError, Registers, bad_value, missing};
+use super::limits_and_queues::{put_cause, read_failure_report};
+use super::metadata::{put_write, read_write_request};
+use super::registers::{RegisterError, Registers, bad_value, missing_register};
 use super::{opcodes as n, put_execute, put_fixed, put_flag, put_int};
 use crate::base::ids::{RequestId, RequestSeq, SessionId, TraceId, ZoneId};
 use crate::base::limits::{ATTEMPTS_DEFAULT, PAGE_MAX, TTL_MS_DEFAULT};
@@ -62,15 +62,15 @@ schema! { native_asks [messages!] {
         ClientRequest::Admin(_) => n::CONFIGURE,
     }
     get {
-        n::SET_LOCK | n::SET_LOCK_WAIT => ClientRequest::Acquire(acquire(registers, execute)?),
-        n::WRITE => write(registers)?,
+        n::SET_LOCK | n::SET_LOCK_WAIT => ClientRequest::Acquire(read_acquire(registers, execute)?),
+        n::WRITE => read_write_request(registers)?,
         n::EXPLAIN => ClientRequest::Explain {
-            ask: Box::new(plain(registers, explained(registers)?)?),
+            ask: Box::new(read_request_body(registers, read_explained_opcode(registers)?)?),
             is_stale: registers.flag(n::STALE)?,
         },
         n::PLACE | n::WATCH if registers.int(n::LOCK_WAIT_TIMEOUT_MS) > Some(0) => {
             registers.flag(n::STALE)?;
-            ClientRequest::Watch(watch(registers, execute)?)
+            ClientRequest::Watch(read_watch(registers, execute)?)
         }
         // The client relies on the answer, so it is never stale.
         n::BELONGINGS => ClientRequest::Read(query(registers, execute)?),
@@ -112,7 +112,7 @@ messages! {
         | Query::Explain(_) => n::CONFIGURE,
     }
     get {
-        n::WATCH => Query::Events(event_query(registers)?),
+        n::WATCH => Query::Events(read_event_query(registers)?),
         number => {
             let what = "this server does not know the command";
             return Err(RegisterError::new(codes::INVALID_COMMAND, number, what));
@@ -124,14 +124,14 @@ messages! {
 ///
 /// Panics if a request in a session proves a grant of another session, since the registers cannot
 /// express that.
-pub(super) fn put<B: BufMut>(
+pub(super) fn put_request<B: BufMut>(
     out: &mut B,
     stays: &mut Option<SessionId>,
     id: RequestId,
     client: &RetryIdentity,
     ask: &ClientRequest,
 ) {
-    let session = session_of(client, ask);
+    let session = required_session(client, ask);
     if session != *stays {
         session.unwrap_or_default().put(out, n::SESSION_ID);
         *stays = session;
@@ -155,7 +155,7 @@ pub(super) fn put<B: BufMut>(
 }
 
 /// The session that the request needs in `SESSION_ID`.
-fn session_of(client: &RetryIdentity, ask: &ClientRequest) -> Option<SessionId> {
+fn required_session(client: &RetryIdentity, ask: &ClientRequest) -> Option<SessionId> {
     let ask = ask.inner();
     if let ClientRequest::Read(Query::Verify(verify))
     | ClientRequest::Stale(Query::Verify(verify)) = ask
@@ -170,31 +170,31 @@ fn session_of(client: &RetryIdentity, ask: &ClientRequest) -> Option<SessionId> 
 ///
 /// If the server `hides` which zones exist, the node decides how to answer a request for an unknown
 /// one.
-pub(super) fn read(
+pub(super) fn read_request(
     registers: &Registers,
     shared: &SharedConfig,
     execute: u16,
     hides: bool,
 ) -> Result<Box<Request>, RegisterError> {
-    if let Some(bad) = registers.spoiled() {
+    if let Some(bad) = registers.pending_error() {
         return Err(bad);
     }
-    let (zone, elsewhere) = match zone(registers, shared) {
+    let (zone, elsewhere) = match read_zone(registers, shared) {
         Ok(zone) => (zone, false),
         Err(_) if hides => (ZoneId::new(0), true),
         Err(bad) => return Err(bad),
     };
-    let ask = plain(registers, execute)?;
-    let client = client(registers, matches!(ask, ClientRequest::Acquire(_)))?;
+    let ask = read_request_body(registers, execute)?;
+    let client = read_retry_identity(registers, matches!(ask, ClientRequest::Acquire(_)))?;
     let trace = registers.bytes16(n::TRACE).map_or(0, u128::from_be_bytes);
     Ok(Box::new(Request {
         zone,
         principal: Principal::default(),
-        on_behalf_of: other_user(registers),
+        on_behalf_of: read_on_behalf_of(registers),
         client,
         trace: TraceId(trace),
         from: None,
-        claimant: claimant(registers, &ask)?,
+        claimant: read_claimant(registers, &ask)?,
         timing: RequestTiming {
             arrived: None,
             sent_after: Field::get(registers, n::SENT_AFTER)?,
@@ -211,13 +211,13 @@ pub(super) fn read(
     }))
 }
 
-fn other_user(registers: &Registers) -> Option<Box<str>> {
+fn read_on_behalf_of(registers: &Registers) -> Option<Box<str>> {
     let name = registers.text(n::ON_BEHALF_OF)?;
     (!name.is_empty()).then(|| String::from_utf8_lossy(name).into())
 }
 
 /// The command that `EXPLAIN` asks about.
-fn explained(registers: &Registers) -> Result<u16, RegisterError> {
+fn read_explained_opcode(registers: &Registers) -> Result<u16, RegisterError> {
     let Some(number) = registers.int(n::EXPLAINED) else {
         return Ok(n::SET_LOCK_WAIT);
     };
@@ -229,14 +229,14 @@ fn explained(registers: &Registers) -> Result<u16, RegisterError> {
 }
 
 /// Reads a request whose keys suit it.
-fn plain(registers: &Registers, execute: u16) -> Result<ClientRequest, RegisterError> {
+fn read_request_body(registers: &Registers, execute: u16) -> Result<ClientRequest, RegisterError> {
     let may_have_many = [n::SET_LOCK, n::SET_LOCK_WAIT, n::CONVERT, n::EXPLAIN].contains(&execute);
-    if registers.has_parts() && !may_have_many {
+    if registers.has_added_keys() && !may_have_many {
         return Err(bad_value(n::ADD_KEY, "only a claim can name several locks"));
     }
     let mut ask = ask(registers, execute)?;
     if let ClientRequest::FailAttempt { proof } = ask {
-        return with_cause(registers, proof);
+        return read_failure_report(registers, proof);
     }
     if let ClientRequest::Read(Query::List(listing)) | ClientRequest::Stale(Query::List(listing)) =
         &mut ask
@@ -248,7 +248,7 @@ fn plain(registers: &Registers, execute: u16) -> Result<ClientRequest, RegisterE
 
 /// The tenant with this name, as this server knows it. A new tenant reaches all servers within a
 /// moment.
-fn zone(registers: &Registers, shared: &SharedConfig) -> Result<ZoneId, RegisterError> {
+fn read_zone(registers: &Registers, shared: &SharedConfig) -> Result<ZoneId, RegisterError> {
     let Some(name) = registers.text(n::ZONE) else {
         return Ok(ZoneId::new(0));
     };
@@ -259,7 +259,10 @@ fn zone(registers: &Registers, shared: &SharedConfig) -> Result<ZoneId, Register
 }
 
 /// How the server recognizes a retry: by its number in the session, or otherwise by its identifier.
-fn client(registers: &Registers, claims: bool) -> Result<RetryIdentity, RegisterError> {
+fn read_retry_identity(
+    registers: &Registers,
+    claims: bool,
+) -> Result<RetryIdentity, RegisterError> {
     let seq = Option::<RequestSeq>::get(registers, n::REQUEST_SEQ)?;
     let session = Option::<SessionId>::get(registers, n::SESSION_ID)?;
     let id = registers.request_id();
@@ -277,7 +280,7 @@ fn client(registers: &Registers, claims: bool) -> Result<RetryIdentity, Register
             seq,
             done_through: RequestSeq::new(registers.int(n::DONE_THROUGH).unwrap_or(0)),
         }),
-        (None, Some(_)) => Err(missing(n::SESSION_ID)),
+        (None, Some(_)) => Err(missing_register(n::SESSION_ID)),
         (_, None) if remember => {
             let key = Option::<PublicKey>::get(registers, n::UNLOCK_PUBLIC_KEY)?;
             let key = key.filter(|_| claims);

@@ -44,10 +44,10 @@ pub(super) struct OpenRequest {
 
 /// The server's half of a connection.
 ///
-/// The adapter reads bytes from a socket into a buffer, calls [`ServerConnection::read`], passes the requests
-/// to the node, and passes the node's replies to [`ServerConnection::reply`]. Both write answers to `out`. If
+/// The adapter reads bytes from a socket into a buffer, calls [`ServerConnection::read_requests`], passes the requests
+/// to the node, and passes the node's replies to [`ServerConnection::write_reply`]. Both write answers to `out`. If
 /// the adapter cannot send them fast enough, it stops reading. After the connection is closed, it
-/// tells the node that no client waits for the requests in [`ServerConnection::open`] any more (`Input::Gone`).
+/// tells the node that no client waits for the requests in [`ServerConnection::open_requests`] any more (`Input::Gone`).
 #[derive(Debug)]
 pub struct ServerConnection {
     principal: Principal,
@@ -69,7 +69,7 @@ const fn proves_session(ask: &ClientRequest) -> bool {
 }
 
 /// A copy of `reply` whose tokens are bound to `key`. `None` if it has no tokens of grants.
-fn bound_to(key: &PublicKey, reply: &Reply) -> Option<Reply> {
+fn bind_reply_tokens(key: &PublicKey, reply: &Reply) -> Option<Reply> {
     let has_tokens = matches!(
         reply,
         Reply::Decided { token: Some(_), .. } | Reply::SessionContents { .. }
@@ -95,7 +95,7 @@ fn bound_to(key: &PublicKey, reply: &Reply) -> Option<Reply> {
 
 impl ServerConnection {
     /// Sets the principal that the transport proved. An API key takes precedence.
-    pub const fn prove(&mut self, principal: Principal) {
+    pub const fn set_principal(&mut self, principal: Principal) {
         if !matches!(self.principal, Principal::Key(_)) {
             self.principal = principal;
         }
@@ -131,14 +131,14 @@ impl ServerConnection {
             next: 1,
             proved: ProvedSessions::default(),
         };
-        answers::put_hello(out, connection.to(), config);
+        answers::put_hello(out, connection.reply_address(), config);
         connection
     }
 
     /// Takes complete commands from the front of `bytes`. It adds requests to `asked`, and answers
     /// that the protocol gives by itself to `out`. After an error `out` names the reason. The
     /// caller sends it and closes the connection.
-    pub fn read(
+    pub fn read_requests(
         &mut self,
         config: &Config,
         bytes: &mut BytesMut,
@@ -149,20 +149,20 @@ impl ServerConnection {
         let mut take_all = || {
             while let Some((command, len)) = lex(rest)? {
                 rest.advance(len);
-                self.take(config, command, asked, out)?;
+                self.on_command(config, command, asked, out)?;
             }
             Ok(())
         };
         let read = take_all();
         bytes.advance(bytes.len() - rest.len());
         if let Err(error) = read {
-            answers::put_stream_error(out, self.to(), error);
+            answers::put_stream_error(out, self.reply_address(), error);
         }
         read
     }
 
     /// Writes the reply to a request. Returns false if the request already had its last answer.
-    pub fn reply(
+    pub fn write_reply(
         &mut self,
         config: &Config,
         number: u64,
@@ -173,9 +173,9 @@ impl ServerConnection {
             return false;
         };
 
-        let bound = open.bound.and_then(|key| bound_to(&key, reply));
+        let bound = open.bound.and_then(|key| bind_reply_tokens(&key, reply));
         answers::put_reply(out, open, config, bound.as_ref().unwrap_or(reply));
-        self.learn_session(open.session, reply);
+        self.update_proved_sessions(open.session, reply);
         // A server says these without looking at the API key.
         let is_silent = matches!(
             reply,
@@ -190,19 +190,19 @@ impl ServerConnection {
         if !is_silent {
             self.is_known = !matches!(reply, Reply::Failed(Failure::Unauthenticated(_)));
         }
-        if answers::is_last(reply) {
+        if answers::is_final_reply(reply) {
             self.open.remove(number);
         }
         true
     }
 
     /// The numbers of all requests that wait for their last answer.
-    pub fn open(&self) -> impl Iterator<Item = u64> {
+    pub fn open_requests(&self) -> impl Iterator<Item = u64> {
         self.open.iter().map(|(number, _)| number)
     }
 
     /// Lets the connection use a session that it opened, or whose secret it sent.
-    fn learn_session(&mut self, asked: Option<SessionId>, reply: &Reply) {
+    fn update_proved_sessions(&mut self, asked: Option<SessionId>, reply: &Reply) {
         if let (Reply::Resumed, Some(session)) = (reply, asked) {
             self.proved.insert(session, None);
         }
@@ -228,7 +228,7 @@ impl ServerConnection {
     }
 
     /// The stream and request that an answer to the current command belongs to.
-    fn to(&self) -> ReplyAddress {
+    fn reply_address(&self) -> ReplyAddress {
         let registers = usize::try_from(self.stream).ok();
         let registers = registers.and_then(|stream| self.streams.get(stream));
         ReplyAddress {
@@ -252,7 +252,7 @@ impl ServerConnection {
         self.streams.resize_with(last + 1, Registers::default);
     }
 
-    fn take(
+    fn on_command(
         &mut self,
         config: &Config,
         command: Command<'_>,
@@ -272,11 +272,11 @@ impl ServerConnection {
         let unsupported = RegisterError::new(codes::UNSUPPORTED, number, what);
         match (n::kind(number), command.param) {
             (Some(CommandRole::Reserved), Param::Nothing) => {
-                answers::put_bad(out, self.to(), number, unsupported);
+                answers::put_register_error(out, self.reply_address(), number, unsupported);
                 self.registers().clear_claim();
             }
             // A claim must not be granted without a part that this version cannot read.
-            (Some(CommandRole::Reserved), _) => self.registers().spoil(unsupported),
+            (Some(CommandRole::Reserved), _) => self.registers().set_error(unsupported),
             (_, Param::Nothing) => self.execute(config, number, asked, out),
             (Some(_), _) => self.registers().set(command),
             (None, _) => {} // a register of a later version
@@ -293,39 +293,39 @@ impl ServerConnection {
     ) {
         if execute == n::ADD_KEY {
             let registers = self.registers();
-            if let Err(bad) = registers.add_part() {
-                registers.spoil(bad);
+            if let Err(bad) = registers.add_key_to_claim() {
+                registers.set_error(bad);
             }
             return;
         }
-        let to = self.to();
+        let to = self.reply_address();
         match execute {
             n::PING => answers::put_pong(out, to, config),
             n::RESET => {
                 self.registers().clear();
-                answers::put_plain(out, to, n::RESET);
+                answers::put_empty_answer(out, to, n::RESET);
             }
-            n::HELLO => self.greet(config, to, out),
-            _ => match self.ask(config, execute, to) {
+            n::HELLO => self.on_hello(config, to, out),
+            _ => match self.open_request(config, execute, to) {
                 Ok(ask) => asked.push(ask),
-                Err(bad) => answers::put_bad(out, to, execute, bad),
+                Err(bad) => answers::put_register_error(out, to, execute, bad),
             },
         }
         self.registers().clear_claim();
     }
 
-    fn greet(&mut self, config: &Config, to: ReplyAddress, out: &mut BytesMut) {
+    fn on_hello(&mut self, config: &Config, to: ReplyAddress, out: &mut BytesMut) {
         let meant = self.registers().bytes16(n::CLUSTER_ID);
         if meant.is_some_and(|meant| meant != config.cluster().0) {
             let what = "this server belongs to another cluster";
             let bad = RegisterError::new(codes::WRONG_CLUSTER, n::CLUSTER_ID, what);
-            answers::put_bad(out, to, n::HELLO, bad);
+            answers::put_register_error(out, to, n::HELLO, bad);
         } else {
             answers::put_hello(out, to, config);
         }
     }
 
-    fn ask(
+    fn open_request(
         &mut self,
         config: &Config,
         execute: u16,
@@ -336,7 +336,8 @@ impl ServerConnection {
             (self.principal, self.is_known) = (Principal::Key(KeyHash::default()), false);
         }
         let hides = self.principal != Principal::Local;
-        let mut request = requests::read(self.registers(), config.shared(), execute, hides)?;
+        let mut request =
+            requests::read_request(self.registers(), config.shared(), execute, hides)?;
         if self.open.len() >= REQUESTS_MAX {
             let what = "too many requests of this connection are waiting for an answer";
             return Err(RegisterError::new(codes::BUSY, execute, what));
@@ -344,7 +345,7 @@ impl ServerConnection {
         self.check_session(&request, execute)?;
         if execute == n::AUTHENTICATE {
             let key = self.registers().text(n::PASSWORD).cloned();
-            let key = key.ok_or(registers::missing(n::PASSWORD))?;
+            let key = key.ok_or(registers::missing_register(n::PASSWORD))?;
             self.principal = Principal::Key(KeyHash::of(&key));
         }
         request.principal = self.principal;
@@ -371,13 +372,13 @@ impl ServerConnection {
     fn check_session(&mut self, request: &Request, execute: u16) -> Result<(), RegisterError> {
         let ask = request.ask.inner();
         let requested = || self.open.values().filter(|open| open.may_prove).count();
-        if proves_session(ask) && !self.proved.make_room(requested()) {
+        if proves_session(ask) && !self.proved.try_reserve(requested()) {
             let what = "a connection has at most 64 sessions";
             return Err(RegisterError::new(codes::BUSY, execute, what));
         }
         let session = ask.session().filter(|_| !proves_session(ask));
         let session = session.or(request.client.session());
-        if session.is_some_and(|session| !self.proved.note_use(session)) {
+        if session.is_some_and(|session| !self.proved.record_use(session)) {
             let what = "open or resume the session on this connection first";
             return Err(RegisterError::new(
                 codes::UNPROVED_SESSION,

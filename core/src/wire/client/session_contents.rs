@@ -75,7 +75,7 @@ impl SessionContentRows {
     }
 
     /// Ends the answer: returns all rows with their session.
-    pub(super) fn end(&mut self, registers: &Registers) -> Result<ServerMessage, RegisterError> {
+    pub(super) fn finish(&mut self, registers: &Registers) -> Result<ServerMessage, RegisterError> {
         let (grants, tokens) = core::mem::take(&mut self.grants).into_iter().unzip();
         let contents = SessionContents {
             session: Field::get(registers, n::SESSION_ID)?,

@@ -49,14 +49,14 @@ fn read(server: &mut ServerConnection, bytes: &[u8]) -> (Vec<IncomingRequest>, B
     let (mut asked, mut out) = (Vec::new(), BytesMut::new());
     let mut buffer = BytesMut::from(bytes);
     server
-        .read(&config(), &mut buffer, &mut asked, &mut out)
+        .read_requests(&config(), &mut buffer, &mut asked, &mut out)
         .unwrap();
     (asked, out)
 }
 
 fn messages(bytes: &mut BytesMut) -> Vec<Response> {
     let (mut caller, mut heard) = (ClientConnection::default(), Vec::new());
-    while let Some(message) = caller.read(bytes).unwrap() {
+    while let Some(message) = caller.read_response(bytes).unwrap() {
         heard.push(message);
     }
     heard
@@ -71,18 +71,18 @@ const ID: RequestId = RequestId::new(9);
 
 /// Proves the session 0x55 to the connection, on a separate stream, so that stream 0 stays
 /// unchanged.
-fn prove(server: &mut ServerConnection) {
+fn prove_session(server: &mut ServerConnection) {
     let mut out = BytesMut::new();
     put_int(&mut out, opcodes::STREAM_ID, 63);
     let ask = ClientRequest::Resume {
         session: SESSION,
         secret: Token([3; 32]),
     };
-    ClientConnection::default().ask(ID, &RetryIdentity::None, &ask, &mut out);
+    ClientConnection::default().write_request(ID, &RetryIdentity::None, &ask, &mut out);
     put_int(&mut out, opcodes::STREAM_ID, 0);
     let (asked, _) = read(server, &out);
     let resumed = crate::node::output::Reply::Resumed;
-    assert!(server.reply(&config(), asked[0].number, &resumed, &mut out));
+    assert!(server.write_reply(&config(), asked[0].number, &resumed, &mut out));
 }
 
 fn in_session(seq: u64) -> RetryIdentity {
@@ -110,7 +110,7 @@ const PERMITS: Mode = Mode::Permits {
 };
 
 /// Two keys in two modes.
-fn many() -> LockSet {
+fn two_keys() -> LockSet {
     let part = |name, mode| Part {
         key: path(name),
         mode,

@@ -3,7 +3,7 @@
 use super::client_connection::{ClientConnection, ServerMessage};
 use super::fields::Field;
 use super::registers::{RegisterError, Registers};
-use super::{cut, opcodes as n, put_execute, put_fixed, put_text};
+use super::{opcodes as n, put_execute, put_fixed, put_text, truncate_text};
 use crate::base::ids::RequestId;
 use crate::base::token::ApiKey;
 use bytes::BytesMut;
@@ -11,7 +11,7 @@ use bytes::BytesMut;
 impl ClientConnection {
     /// Uses the rights of the user that the API key belongs to.
     #[must_use]
-    pub fn as_user(mut self, api_key: &ApiKey) -> Self {
+    pub fn with_api_key(mut self, api_key: &ApiKey) -> Self {
         self.api_key = api_key.clone();
         self
     }
@@ -25,7 +25,7 @@ impl ClientConnection {
     }
 
     /// Sends what the server remembers for the whole connection, the first time.
-    pub(super) fn begin(&mut self, out: &mut BytesMut) {
+    pub(super) fn write_preamble(&mut self, out: &mut BytesMut) {
         let ApiKey(api_key) = core::mem::take(&mut self.api_key);
         if !api_key.is_empty() {
             self.authenticate(RequestId::default(), &api_key, out);
@@ -36,19 +36,27 @@ impl ClientConnection {
         }
         let other = core::mem::take(&mut self.on_behalf_of);
         if !other.is_empty() {
-            put_text(out, n::ON_BEHALF_OF, cut(n::ON_BEHALF_OF, other.as_bytes()));
+            put_text(
+                out,
+                n::ON_BEHALF_OF,
+                truncate_text(n::ON_BEHALF_OF, other.as_bytes()),
+            );
         }
     }
 
     /// Makes this and all later requests of the connection as the user of an API key.
     pub fn authenticate(&mut self, id: RequestId, api_key: &str, out: &mut BytesMut) {
         put_fixed(out, n::REQUEST_ID, &id.get().to_be_bytes());
-        put_text(out, n::PASSWORD, cut(n::PASSWORD, api_key.as_bytes()));
+        put_text(
+            out,
+            n::PASSWORD,
+            truncate_text(n::PASSWORD, api_key.as_bytes()),
+        );
         put_execute(out, n::AUTHENTICATE);
     }
 }
 
-pub(super) fn authenticated(registers: &Registers) -> Result<ServerMessage, RegisterError> {
+pub(super) fn read_authenticated(registers: &Registers) -> Result<ServerMessage, RegisterError> {
     Ok(ServerMessage::Authenticated {
         user: Field::find(registers, n::USERNAME)?.unwrap_or_default(),
         slot: Field::get(registers, n::LOG_INDEX)?,

@@ -6,7 +6,7 @@
 //! rounds and epochs are below 2^62, or the frame is refused. [`Message`] tells what each message
 //! means.
 
-use super::{FrameError, ends_at};
+use super::{FrameError, check_frame_end};
 use crate::base::ids::{Ballot, NodeId, Slot, SnapshotId, TraceId};
 use crate::base::limits::PROPOSALS_MAX;
 use crate::base::time::ClusterTime;
@@ -35,9 +35,9 @@ type ProposalList = BoundedVec<(u64, TraceId, PartLen)>;
 
 /// Defines the head of each message, and both conversions. A row names the fields that the head has
 /// as they are. After `+` follows a list or raw bytes, with the type that stands for them in the
-/// head. The methods of [`FrameWriter`] and [`FrameReader`] with the name of that field convert them.
+/// head, and the methods of [`FrameWriter`] and [`FrameReader`] that convert them.
 macro_rules! heads {
-    ($($variant:ident($($field:ident: $type:ty),*) $(+ $last:ident: $listed:ty)?;)*) => {
+    ($($variant:ident($($field:ident: $type:ty),*) $(+ $last:ident: $listed:ty, $put:ident, $take:ident)?;)*) => {
         /// The head of a message.
         #[derive(Serialize, Deserialize)]
         pub(super) enum MessageHead {
@@ -49,7 +49,7 @@ macro_rules! heads {
             pub(super) fn of(message: &Message, parts: &mut FrameWriter) -> Self {
                 match message {
                     $(Message::$variant { $($field,)* $($last)? } => {
-                        Self::$variant($(*$field,)* $(parts.$last($last))?)
+                        Self::$variant($(*$field,)* $(parts.$put($last))?)
                     })*
                 }
             }
@@ -58,7 +58,7 @@ macro_rules! heads {
             pub(super) fn message(self, parts: &mut FrameReader<'_>) -> Result<Message, FrameError> {
                 Ok(match self {
                     $(Self::$variant($($field,)* $($last)?) => {
-                        Message::$variant { $($field,)* $($last: parts.$last($last)?)? }
+                        Message::$variant { $($field,)* $($last: parts.$take($last)?)? }
                     })*
                 })
             }
@@ -76,19 +76,19 @@ heads! {
     Promise(
         ballot: Ballot, first: Slot, next: Option<Slot>, decided: Slot, heard: ObservedTime,
         started: LeadershipStart
-    ) + reports: ReportList;
-    Accept(ballot: Ballot, base: Slot, first: Slot, commit: Slot) + entries: BoundedVec<PartLen>;
+    ) + reports: ReportList, put_reports, take_reports;
+    Accept(ballot: Ballot, base: Slot, first: Slot, commit: Slot) + entries: BoundedVec<PartLen>, put_entries, take_entries;
     Accepted(ballot: Ballot, upto: Slot);
     Nack(ballot: Ballot, promised: Ballot, want: Slot);
     CatchUp(from: Slot);
-    Decided(first: Slot, decided: Slot) + entries: BoundedVec<PartLen>;
+    Decided(first: Slot, decided: Slot) + entries: BoundedVec<PartLen>, put_entries, take_entries;
     ReadIndex(nonce: u64);
     ReadAt(nonce: u64, slot: Slot, stamp: ClusterTime);
-    Forward() + proposals: ProposalList;
-    Refuse(reason: ProposalRefusal) + numbers: BoundedVec<u64>;
+    Forward() + proposals: ProposalList, put_proposals, take_proposals;
+    Refuse(reason: ProposalRefusal) + numbers: BoundedVec<u64>, put_numbers, take_numbers;
     SnapshotOffer(id: SnapshotId, chunks: u32);
     SnapshotGet(id: SnapshotId, index: u32);
-    SnapshotChunk(id: SnapshotId, index: u32) + bytes: PartLen;
+    SnapshotChunk(id: SnapshotId, index: u32) + bytes: PartLen, put_bytes, take_bytes;
     HandOver(to: Option<NodeId>);
     TakeOver(ballot: Ballot);
     Outranked(ballot: Ballot, promised: Ballot);
@@ -100,27 +100,28 @@ heads! {
 pub(super) struct FrameWriter(pub(super) Vec<Bytes>);
 
 impl FrameWriter {
-    fn bytes(&mut self, bytes: &Bytes) -> PartLen {
+    fn put_bytes(&mut self, bytes: &Bytes) -> PartLen {
         self.0.push(bytes.clone());
         PartLen::try_from(bytes.len()).expect("a part is smaller than a frame")
     }
 
-    fn entries(&mut self, entries: &[Entry]) -> BoundedVec<PartLen> {
-        BoundedVec::of(entries.iter().map(|entry| self.bytes(entry.bytes())))
+    fn put_entries(&mut self, entries: &[Entry]) -> BoundedVec<PartLen> {
+        BoundedVec::from_items(entries.iter().map(|entry| self.put_bytes(entry.bytes())))
     }
 
-    fn reports(&mut self, reports: &[AcceptedReport]) -> ReportList {
-        let report = |one: &AcceptedReport| (one.slot, one.ballot, self.bytes(one.entry.bytes()));
-        BoundedVec::of(reports.iter().map(report))
+    fn put_reports(&mut self, reports: &[AcceptedReport]) -> ReportList {
+        let report =
+            |one: &AcceptedReport| (one.slot, one.ballot, self.put_bytes(one.entry.bytes()));
+        BoundedVec::from_items(reports.iter().map(report))
     }
 
-    fn proposals(&mut self, proposals: &[Proposal]) -> ProposalList {
-        let proposal = |one: &Proposal| (one.number, one.trace, self.bytes(&one.command));
-        BoundedVec::of(proposals.iter().map(proposal))
+    fn put_proposals(&mut self, proposals: &[Proposal]) -> ProposalList {
+        let proposal = |one: &Proposal| (one.number, one.trace, self.put_bytes(&one.command));
+        BoundedVec::from_items(proposals.iter().map(proposal))
     }
 
-    fn numbers(&self, numbers: &[u64]) -> BoundedVec<u64> {
-        BoundedVec::of(numbers.iter().copied())
+    fn put_numbers(&self, numbers: &[u64]) -> BoundedVec<u64> {
+        BoundedVec::from_items(numbers.iter().copied())
     }
 }
 
@@ -135,7 +136,7 @@ impl<'a> FrameReader<'a> {
         Self { frame, at }
     }
 
-    fn bytes(&mut self, len: PartLen) -> Result<Bytes, FrameError> {
+    fn take_bytes(&mut self, len: PartLen) -> Result<Bytes, FrameError> {
         let found = self.frame.len();
         let expected = usize::try_from(len).map_or(usize::MAX, |len| self.at.saturating_add(len));
         if expected > found {
@@ -146,29 +147,29 @@ impl<'a> FrameReader<'a> {
         Ok(part)
     }
 
-    fn entry(&mut self, len: PartLen) -> Result<Entry, FrameError> {
+    fn take_entry(&mut self, len: PartLen) -> Result<Entry, FrameError> {
         let offset = self.at;
-        Entry::parse(self.bytes(len)?).map_err(|error| FrameError::Entry { offset, error })
+        Entry::parse(self.take_bytes(len)?).map_err(|error| FrameError::Entry { offset, error })
     }
 
-    fn entries(&mut self, list: BoundedVec<PartLen>) -> Result<Vec<Entry>, FrameError> {
-        list.0.into_iter().map(|len| self.entry(len)).collect()
+    fn take_entries(&mut self, list: BoundedVec<PartLen>) -> Result<Vec<Entry>, FrameError> {
+        list.0.into_iter().map(|len| self.take_entry(len)).collect()
     }
 
-    fn reports(&mut self, list: ReportList) -> Result<Vec<AcceptedReport>, FrameError> {
+    fn take_reports(&mut self, list: ReportList) -> Result<Vec<AcceptedReport>, FrameError> {
         let report = |(slot, ballot, len)| {
             Ok(AcceptedReport {
                 slot,
                 ballot,
-                entry: self.entry(len)?,
+                entry: self.take_entry(len)?,
             })
         };
         list.0.into_iter().map(report).collect()
     }
 
-    fn proposals(&mut self, list: ProposalList) -> Result<Vec<Proposal>, FrameError> {
+    fn take_proposals(&mut self, list: ProposalList) -> Result<Vec<Proposal>, FrameError> {
         let proposal = |(number, trace, len)| {
-            let command = self.bytes(len)?;
+            let command = self.take_bytes(len)?;
             Ok(Proposal {
                 number,
                 command,
@@ -178,13 +179,13 @@ impl<'a> FrameReader<'a> {
         list.0.into_iter().map(proposal).collect()
     }
 
-    fn numbers(&self, list: BoundedVec<u64>) -> Result<Vec<u64>, FrameError> {
+    fn take_numbers(&self, list: BoundedVec<u64>) -> Result<Vec<u64>, FrameError> {
         Ok(list.0)
     }
 
     /// Checks that nothing follows the last part.
     pub(super) fn finish(self) -> Result<(), FrameError> {
-        ends_at(self.at, self.frame.len())
+        check_frame_end(self.at, self.frame.len())
     }
 }
 
@@ -195,7 +196,7 @@ impl<'a> FrameReader<'a> {
 pub(super) struct BoundedVec<T>(Vec<T>);
 
 impl<T> BoundedVec<T> {
-    fn of(items: impl Iterator<Item = T>) -> Self {
+    fn from_items(items: impl Iterator<Item = T>) -> Self {
         let list: Vec<T> = items.collect();
         assert!(
             list.len() <= PARTS_MAX,

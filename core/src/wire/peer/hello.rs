@@ -78,7 +78,7 @@ impl Hello {
     }
 
     /// Checks that a later frame has this sender's header.
-    pub fn check(&self, found: &FrameHeader) -> Result<(), FrameError> {
+    pub fn check_header(&self, found: &FrameHeader) -> Result<(), FrameError> {
         let (expected, found) = (self.header(), *found);
         if expected == found {
             Ok(())
@@ -208,7 +208,7 @@ impl PeerHandshake {
     }
 
     /// Takes a new version of the shared configuration, and forgets removed members.
-    pub fn update(&mut self, config: Config) {
+    pub fn set_config(&mut self, config: Config) {
         let stays = |node: &NodeId| config.may_be_peer(*node);
         self.known.retain(|node, _| stays(node));
         self.config = config;
@@ -220,7 +220,7 @@ impl PeerHandshake {
     }
 
     /// Sets a member's data directory, as remembered from an earlier start of this server.
-    pub fn remember(&mut self, node: NodeId, incarnation: Incarnation, boot: Boot) {
+    pub fn restore_incarnation(&mut self, node: NodeId, incarnation: Incarnation, boot: Boot) {
         self.known.insert(node, (incarnation, boot));
         assert!(
             self.known.len() <= 2 * MEMBERS_MAX,
@@ -247,7 +247,7 @@ impl PeerHandshake {
             incarnation: self.incarnation,
             boot: self.boot,
             epoch: self.config.epoch(),
-            mark: self.config.shared().mark(),
+            mark: self.config.shared().version(),
             level: Level::LATEST.get().into(),
         }
     }
@@ -271,7 +271,7 @@ impl PeerHandshake {
             incarnation: message.incarnation,
             boot: Boot::new(0),
             epoch: Epoch::new(0),
-            mark: self.config.shared().beginning(),
+            mark: self.config.shared().genesis_version(),
             level: 0,
         };
         self.check_membership(&hello)?;
@@ -286,7 +286,7 @@ impl PeerHandshake {
             Some(_) => Ok(BootstrapMessage {
                 version: bootstrap::VERSION,
                 cluster: self.config.cluster(),
-                list: self.config.shared().beginning().hash,
+                list: self.config.shared().genesis_version().hash,
                 node: self.config.me(),
                 to: node,
                 incarnation: self.incarnation,
@@ -317,20 +317,20 @@ impl PeerHandshake {
                 });
             }
         }
-        self.check_mark(hello)?;
+        self.check_config_version(hello)?;
         // A server that only a later configuration knows is not remembered, since any server can
         // claim to be one.
         if self.config.peers().any(|peer| peer == node) {
-            self.remember(node, hello.incarnation, hello.boot);
+            self.restore_incarnation(node, hello.incarnation, hello.boot);
         }
         Ok(())
     }
 
     /// Checks that the two configurations have a common history. This check comes last, because the
     /// other refusals are more useful.
-    fn check_mark(&self, hello: &Hello) -> Result<(), HelloRefusal> {
+    fn check_config_version(&self, hello: &Hello) -> Result<(), HelloRefusal> {
         // A peer with an older configuration is let in and catches up.
-        let (expected, found) = (self.config.shared().mark(), hello.mark);
+        let (expected, found) = (self.config.shared().version(), hello.mark);
         match self.config.shared().relation_of(found) {
             ConfigRelation::Forked => Err(HelloRefusal::Forked { expected, found }),
             ConfigRelation::Same | ConfigRelation::Behind | ConfigRelation::Ahead => Ok(()),

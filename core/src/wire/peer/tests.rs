@@ -128,7 +128,7 @@ fn bytes_of(body: &FrameBody) -> Bytes {
 }
 
 /// Corrects the CRC, so that the bytes after it are tested too.
-fn mend(frame: &mut [u8]) {
+fn fix_crc(frame: &mut [u8]) {
     let crc = crc32fast::hash(&frame[8..]);
     frame[4..8].copy_from_slice(&crc.to_le_bytes());
 }
@@ -252,7 +252,7 @@ fn every_cut_is_refused() {
             if len >= HEADER_BYTES {
                 let mut frame = whole[..len].to_vec();
                 frame[..4].copy_from_slice(&u32::try_from(len - 8).unwrap().to_le_bytes());
-                mend(&mut frame);
+                fix_crc(&mut frame);
                 assert!(parse(&Bytes::from(frame)).is_err(), "{name} cut at {len}");
             }
         }
@@ -266,7 +266,7 @@ fn bytes_after_the_last_part_are_refused() {
         frame.push(0);
         let len = frame.len();
         frame[..4].copy_from_slice(&u32::try_from(len - 8).unwrap().to_le_bytes());
-        mend(&mut frame);
+        fix_crc(&mut frame);
         let refused = FrameError::Parts {
             expected: len - 1,
             found: len,
@@ -283,7 +283,7 @@ fn a_number_with_needless_bytes_is_refused() {
     frame.extend_from_slice(&[0x81, 0]); // one, in two bytes
     let len = u32::try_from(frame.len() - 8).unwrap();
     frame[..4].copy_from_slice(&len.to_le_bytes());
-    mend(&mut frame);
+    fix_crc(&mut frame);
     let refused = FrameError::NotCanonical { offset: 58 };
     assert_eq!(parse(&Bytes::from(frame)), Err(refused));
 }
@@ -303,7 +303,7 @@ fn a_list_longer_than_any_stops_being_read() {
     frame.resize(frame.len() + PROPOSALS_MAX + 1, 0);
     let len = u32::try_from(frame.len() - 8).unwrap();
     frame[..4].copy_from_slice(&len.to_le_bytes());
-    mend(&mut frame);
+    fix_crc(&mut frame);
     assert_eq!(parse(&Bytes::from(frame)), Err(FrameError::Head));
 }
 
@@ -318,7 +318,7 @@ fn another_version_kind_or_reserved_byte_is_named() {
     for (at, refusal) in refusals {
         let mut frame = whole.to_vec();
         frame[at] = 9;
-        mend(&mut frame);
+        fix_crc(&mut frame);
         assert_eq!(parse(&Bytes::from(frame)), Err(refusal));
     }
 }
@@ -355,7 +355,7 @@ proptest! {
             let at = 8 + at % (frame.len() - 8);
             frame[at] = byte;
         }
-        mend(&mut frame);
+        fix_crc(&mut frame);
         let frame = Bytes::from(frame);
         if let Ok(read) = parse(&frame) {
             prop_assert_eq!(encode(&read.header, &read.body).to_bytes(), frame);
@@ -371,7 +371,7 @@ proptest! {
         frame.resize(frame.len().max(HEADER_BYTES), 0);
         let len = u32::try_from(frame.len() - 8).unwrap();
         frame[..4].copy_from_slice(&len.to_le_bytes());
-        mend(&mut frame);
+        fix_crc(&mut frame);
         let frame = Bytes::from(frame);
         if let Ok(read) = parse(&frame) {
             prop_assert_eq!(encode(&read.header, &read.body).to_bytes(), frame);

@@ -33,7 +33,7 @@ impl Caller {
 }
 
 impl Clients {
-    pub(super) fn look_at_callers(&mut self, at: &Observation) {
+    pub(super) fn update_callers(&mut self, at: &Observation) {
         for caller in &mut self.callers {
             let waiting = at.tickets.iter().map(|(.., view)| view.session);
             caller.lives = at.sessions.contains(&(caller.zone, caller.id));
@@ -69,7 +69,12 @@ impl Clients {
     }
 
     /// A command of this client. Sessions send requests in their own zone.
-    pub(super) fn from(&mut self, sender: &Sender, zone: ZoneId, operation: Operation) -> Command {
+    pub(super) fn command_from(
+        &mut self,
+        sender: &Sender,
+        zone: ZoneId,
+        operation: Operation,
+    ) -> Command {
         let client = self.client(sender, zone);
         command(zone, client, operation)
     }
@@ -81,12 +86,12 @@ impl Clients {
                 self.names += 1;
                 RetryIdentity::Key(RequestId::new(self.names))
             }
-            Sender::Session { nth, number } => self.number(*nth, number, zone),
+            Sender::Session { nth, number } => self.numbered_client(*nth, number, zone),
         }
     }
 
-    fn number(&mut self, nth: u8, number: &RequestNumber, zone: ZoneId) -> RetryIdentity {
-        let Some(caller) = self.caller(nth, |caller| caller.zone == zone) else {
+    fn numbered_client(&mut self, nth: u8, number: &RequestNumber, zone: ZoneId) -> RetryIdentity {
+        let Some(caller) = self.pick_caller(nth, |caller| caller.zone == zone) else {
             return RetryIdentity::None;
         };
         let caller = &mut self.callers[caller];
@@ -110,7 +115,7 @@ impl Clients {
     }
 
     /// Mostly one of the living clients, and otherwise the last one that died.
-    fn caller(&self, nth: u8, which: impl Fn(&Caller) -> bool) -> Option<usize> {
+    fn pick_caller(&self, nth: u8, which: impl Fn(&Caller) -> bool) -> Option<usize> {
         let all = self.callers.iter().enumerate().rev();
         let these: Vec<(usize, &Caller)> = all.filter(|(_, caller)| which(caller)).collect();
         let living = these.iter().filter(|(_, caller)| caller.lives).count();
@@ -121,8 +126,8 @@ impl Clients {
         Some(these.get(at)?.0)
     }
 
-    pub(super) fn session(&self, nth: u8) -> Option<(ZoneId, SessionId)> {
-        let caller = &self.callers[self.caller(nth, |_| true)?];
+    pub(super) fn pick_session(&self, nth: u8) -> Option<(ZoneId, SessionId)> {
+        let caller = &self.callers[self.pick_caller(nth, |_| true)?];
         Some((caller.zone, caller.id))
     }
 }

@@ -73,10 +73,10 @@ impl Clients {
         parts: &[(u8, u8)],
         wait: u8,
     ) -> Option<(ZoneId, Convert)> {
-        let (zone, fence, _) = self.grant(grant, 0)?;
+        let (zone, fence, _) = self.pick_grant(grant, 0)?;
         let mut changed: Vec<Part> = Vec::new();
         for (nth, share) in parts {
-            let (.., key) = self.grant(grant, if *nth > 3 { 7 } else { *nth })?;
+            let (.., key) = self.pick_grant(grant, if *nth > 3 { 7 } else { *nth })?;
             let at = self.known.keys.iter().position(|known| *known == key)?;
             let mode = mode_of(u8::try_from(at).ok()?, *share);
             if changed.iter().all(|part| part.key != key) {
@@ -130,7 +130,7 @@ pub(super) const fn grace_of(drawn: u8) -> u64 {
 }
 
 /// How long a holder may keep a revoked lock: from less than it may believe to more than any ttl.
-pub(super) const fn after_of(drawn: u8) -> u64 {
+pub(super) const fn revoke_delay_of(drawn: u8) -> u64 {
     [0, 300, 2000, 6000, 20_000, 150_000][drawn as usize % 6]
 }
 

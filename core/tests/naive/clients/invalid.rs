@@ -1,7 +1,7 @@
 //! Invalid requests, each with a single error.
 
 use super::{Clients, cause, zone_of};
-use crate::strategy::{Sender, WRONGS};
+use crate::strategy::{INVALID_KINDS, Sender};
 use bytes::Bytes;
 use tenure_core::base::ids::{Fence, SessionId};
 use tenure_core::base::limits::{
@@ -21,23 +21,23 @@ const CLAIMS: u8 = 15;
 const OF_NO_SESSION: u8 = 8;
 
 impl Clients {
-    pub(super) fn wrong(&mut self, sender: &Sender, what: u8) -> Command {
+    pub(super) fn invalid_command(&mut self, sender: &Sender, what: u8) -> Command {
         let key = self.known.keys[0].clone();
         let operation = if what < CLAIMS {
-            Operation::Acquire(wrong_claim(key, what))
+            Operation::Acquire(invalid_claim(key, what))
         } else {
-            wrong_operation(key, what)
+            invalid_operation(key, what)
         };
         let sender = if what == OF_NO_SESSION {
             &Sender::Anonymous
         } else {
             sender
         };
-        self.from(sender, zone_of(0), operation)
+        self.command_from(sender, zone_of(0), operation)
     }
 }
 
-fn wrong_claim(key: Key, what: u8) -> Acquire {
+fn invalid_claim(key: Key, what: u8) -> Acquire {
     let mut claim = Acquire::of(LockSet::one(key.clone(), Mode::Exclusive), Lifetime::Static);
     let lease = |ttl_ms| Lifetime::Lease { ttl_ms };
     let fixed = |ms| Lifetime::Fixed { ms };
@@ -68,7 +68,7 @@ fn wrong_claim(key: Key, what: u8) -> Acquire {
     claim
 }
 
-fn wrong_operation(key: Key, what: u8) -> Operation {
+fn invalid_operation(key: Key, what: u8) -> Operation {
     let fence = Fence::new(1);
     let force = |key, reason, after_ms| {
         Operation::Force(Force {
@@ -112,7 +112,7 @@ fn wrong_operation(key: Key, what: u8) -> Operation {
     }
 }
 
-const _: () = assert!(WRONGS == CLAIMS + 8);
+const _: () = assert!(INVALID_KINDS == CLAIMS + 8);
 
 fn permits(key: Key, n: u32, capacity: u32) -> LockSet {
     LockSet::one(key, Mode::Permits { n, capacity })

@@ -9,10 +9,10 @@ use tenure_core::protocol::key::Value;
 use tenure_core::protocol::tags::Tags;
 
 impl Clients {
-    pub(super) fn write(&mut self, drawn: &WriteSpec) -> Option<Command> {
+    pub(super) fn write_command(&mut self, drawn: &WriteSpec) -> Option<Command> {
         let (zone, fence, key) = match drawn.grant {
             Some(nth) => {
-                let (zone, fence, key) = self.grant(nth, drawn.key)?;
+                let (zone, fence, key) = self.pick_grant(nth, drawn.key)?;
                 (zone, Some(fence), key)
             }
             None => {
@@ -37,12 +37,17 @@ impl Clients {
             labels: drawn.labels.map(tags_of),
             taints: drawn.taints.map(tags_of),
         };
-        Some(self.from(&drawn.sender, zone, Operation::Write(write)))
+        Some(self.command_from(&drawn.sender, zone, Operation::Write(write)))
     }
 
     /// Mostly a fence of this lock or of another one. Rarely none, which removes the gate, or zero.
-    pub(super) fn pass(&self, grant: u8, key: u8, fence: u8) -> Option<(ZoneId, Operation)> {
-        let (zone, own, of_grant) = self.grant(grant, key)?;
+    pub(super) fn gate_operation(
+        &self,
+        grant: u8,
+        key: u8,
+        fence: u8,
+    ) -> Option<(ZoneId, Operation)> {
+        let (zone, own, of_grant) = self.pick_grant(grant, key)?;
         let key = if key < GATES {
             self.known.keys[usize::from(key)].clone()
         } else {

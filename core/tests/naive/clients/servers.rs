@@ -91,7 +91,7 @@ impl Clients {
     }
 
     /// Records the claims and grants of clients that can retry.
-    pub(super) fn hear_named(&mut self, commands: &[Command], events: &[Event]) {
+    pub(super) fn record_retryable(&mut self, commands: &[Command], events: &[Event]) {
         for event in events {
             match event {
                 Event::Answered { command_id, answer } => {
@@ -106,7 +106,9 @@ impl Clients {
                         Answer::Queued { ticket, .. } => {
                             self.named_tickets.push((*ticket, session))
                         }
-                        Answer::Granted(grant) => self.note_named(grant, session, *command_id),
+                        Answer::Granted(grant) => {
+                            self.record_retryable_grant(grant, session, *command_id)
+                        }
                         _ => {}
                     }
                 }
@@ -126,7 +128,7 @@ impl Clients {
                         })
                         .collect();
                     for command_id in command_ids {
-                        self.note_named(grant, session, command_id);
+                        self.record_retryable_grant(grant, session, command_id);
                     }
                 }
                 _ => {}
@@ -134,7 +136,12 @@ impl Clients {
         }
     }
 
-    fn note_named(&mut self, grant: &Grant, session: Option<SessionId>, request: CommandId) {
+    fn record_retryable_grant(
+        &mut self,
+        grant: &Grant,
+        session: Option<SessionId>,
+        request: CommandId,
+    ) {
         self.named_grants.push(RetryableGrant {
             zone: grant.zone,
             fence: grant.fence,
@@ -144,7 +151,7 @@ impl Clients {
     }
 
     /// The report that a client did not get one of the last answers with a static grant.
-    pub(super) fn unheard(&self, nth: u8) -> Option<Command> {
+    pub(super) fn undelivered_report(&self, nth: u8) -> Option<Command> {
         let living = self.grants.iter().rev().take(self.living);
         let endless = living.filter(|grant| grant.life == Lifetime::Static);
         let endless: Vec<(ZoneId, Fence)> =

@@ -1,6 +1,6 @@
 //! What a claim gets: all of its locks, or one of them if any is enough.
 
-use super::{Checked, Ledger, Step, WaitingClaim, hold};
+use super::{Checked, Ledger, Step, WaitingClaim, ensure};
 use tenure_core::base::ids::{TicketId, ZoneId};
 use tenure_core::machine::TicketView;
 use tenure_core::protocol::answer::{Answer, Event, Grant};
@@ -11,20 +11,22 @@ use tenure_core::protocol::lock_set::{LockSet, Part};
 impl Ledger {
     /// Checks a claim that is granted at once: it gets what it requested, and no lock with a taint
     /// that it does not tolerate.
-    pub(super) fn gets_what_it_asked_for(&self, claim: &Acquire, grant: &Grant) -> Checked {
+    pub(super) fn check_grant_matches_claim(&self, claim: &Acquire, grant: &Grant) -> Checked {
         let shown = || format!("{grant:?} of {claim:?}");
         // A re-entrant claim may get more locks, which its session had already.
-        let whole = grant.entered > 1 || is_whole(&claim.parts, claim.any.is_some(), &grant.parts);
-        hold(whole, "all or nothing, or one of many", shown)?;
+        let whole =
+            grant.entered > 1 || is_complete_grant(&claim.parts, claim.any.is_some(), &grant.parts);
+        ensure(whole, "all or nothing, or one of many", shown)?;
         // A session that holds a lock keeps it in spite of taints, and may enter it again.
         let mut parts = grant.parts.iter();
-        let may = grant.entered > 1 || parts.all(|part| self.tolerates(grant.zone, claim, part));
-        hold(may, "taints keep claims out", shown)
+        let may =
+            grant.entered > 1 || parts.all(|part| self.tolerates_taints(grant.zone, claim, part));
+        ensure(may, "taints keep claims out", shown)
     }
 
     /// The locks in whose queues a claim waits from now on.
-    pub(super) fn waits_for(&self, zone: ZoneId, claim: &Acquire) -> Option<LockSet> {
-        let tolerated = |part: &&Part| self.tolerates(zone, claim, part);
+    pub(super) fn awaited_locks(&self, zone: ZoneId, claim: &Acquire) -> Option<LockSet> {
+        let tolerated = |part: &&Part| self.tolerates_taints(zone, claim, part);
         let open: Vec<Part> = claim.parts.iter().filter(tolerated).cloned().collect();
         let all = open.len() == claim.parts.count();
         LockSet::new(open)
@@ -34,7 +36,7 @@ impl Ledger {
 }
 
 /// Whether these are all locks that a claim should get.
-pub(super) fn is_whole(asked: &LockSet, any: bool, given: &LockSet) -> bool {
+pub(super) fn is_complete_grant(asked: &LockSet, any: bool, given: &LockSet) -> bool {
     let count = if any { 1 } else { asked.count() };
     let named = |part: &Part| asked.of(&part.key).is_some();
     given.count() == count && given.iter().all(named)
@@ -51,7 +53,7 @@ impl WaitingClaim {
         let seen = step.after.ticket(self.zone, self.id);
         let seen = seen.map(|view| &view.parts);
         let had = seen.or_else(|| granted_to(step, self.id));
-        if let Some(had) = had.filter(|had| is_whole(&self.parts, true, had)) {
+        if let Some(had) = had.filter(|had| is_complete_grant(&self.parts, true, had)) {
             self.parts = had.clone();
             self.any = false;
         }
@@ -59,7 +61,7 @@ impl WaitingClaim {
 
     /// Records that a claim for any lock waits for all of them again after it was passed over and
     /// its client is back.
-    pub(super) fn may_have_any_again(&mut self) {
+    pub(super) fn rejoin_all_queues(&mut self) {
         if let Some(all) = &self.any_of {
             self.parts.clone_from(all);
             self.any = true;
@@ -78,7 +80,7 @@ impl WaitingClaim {
     }
 
     /// How many claims are ahead of this one, given their number in the queue of each lock.
-    pub(super) fn count_before(&self, before: impl Fn(&Key) -> Option<usize>) -> Option<usize> {
+    pub(super) fn count_ahead(&self, before: impl Fn(&Key) -> Option<usize>) -> Option<usize> {
         let before = self.parts.iter().map(|part| before(&part.key));
         let before: Option<Vec<usize>> = before.collect();
         let before = before?.into_iter();

@@ -1,6 +1,6 @@
 //! Promises about zones that an operator closed. Only the first zone is ever closed.
 
-use super::{Checked, Ledger, hold};
+use super::{Checked, Ledger, ensure};
 use tenure_core::base::ids::ZoneId;
 use tenure_core::config::{Access, Change, ConfigVersion};
 use tenure_core::protocol::command::{Command, Operation};
@@ -8,7 +8,7 @@ use tenure_core::protocol::command::{Command, Operation};
 impl Ledger {
     /// Records a change of the configuration. A retry gets the change that was made and makes no
     /// new one.
-    pub(super) fn hear_configured(&mut self, command: &Command, mark: ConfigVersion) {
+    pub(super) fn on_configured(&mut self, command: &Command, mark: ConfigVersion) {
         if let Operation::Configure(configure) = &command.operation
             && let Change::Access { access, .. } = configure.change
             && mark.change > self.configured
@@ -18,17 +18,17 @@ impl Ledger {
         }
     }
 
-    pub(super) fn may_begin(&self, zone: ZoneId) -> Checked {
+    pub(super) fn check_zone_open(&self, zone: ZoneId) -> Checked {
         let is_open = zone != FIRST || self.access == Access::Open;
-        hold(is_open, "a closed zone begins nothing new", || {
+        ensure(is_open, "a closed zone begins nothing new", || {
             format!("it is {:?}", self.access)
         })
     }
 
     /// Checks that a frozen zone grants nothing. A claim may still take an earlier offer.
-    pub(super) fn may_get_more(&self, zone: ZoneId) -> Checked {
+    pub(super) fn check_zone_not_frozen(&self, zone: ZoneId) -> Checked {
         let gives = zone != FIRST || self.access != Access::Frozen;
-        hold(gives, "a frozen zone gives nothing", String::new)
+        ensure(gives, "a frozen zone gives nothing", String::new)
     }
 }
 

@@ -1,7 +1,7 @@
 //! Promises about connection locks: a session lasts as long as a server has its client, and at most
 //! for its ttl.
 
-use super::{Checked, Ledger, LiveSession, Step, hold};
+use super::{Checked, Ledger, LiveSession, Step, ensure};
 use tenure_core::base::ids::SessionId;
 use tenure_core::protocol::answer::TakenGrant;
 use tenure_core::protocol::command::{Command, CommandId, Operation};
@@ -17,12 +17,12 @@ pub(super) struct Report {
 
 impl LiveSession {
     /// Extends the session after a change of leader.
-    pub(super) fn lasts_until(&mut self, floor: u64) {
+    pub(super) fn extend_to(&mut self, floor: u64) {
         self.kept = self.kept.max(floor);
         self.ends = self.ends.max(floor);
     }
 
-    pub(super) fn hear_kept(&mut self, said: CommandId, now: u64, floor: u64) {
+    pub(super) fn on_keep_alive(&mut self, said: CommandId, now: u64, floor: u64) {
         self.kept = now + self.ttl_ms * MS;
         if self.grace_ms.is_none() {
             self.reports.clear();
@@ -31,7 +31,7 @@ impl LiveSession {
         self.record_report(Report { said, ends }, floor);
     }
 
-    fn hear_lost(&mut self, said: CommandId, now: u64, floor: u64) {
+    fn on_detach(&mut self, said: CommandId, now: u64, floor: u64) {
         let held_up = self
             .reports
             .iter()
@@ -51,11 +51,11 @@ impl LiveSession {
             Some(last) => *last = report,
             None => self.reports.push(report),
         }
-        self.ends = self.held_up().max(floor);
+        self.ends = self.alive_until().max(floor);
     }
 
     /// Until when the client counts as alive, by what the servers know.
-    fn held_up(&self) -> u64 {
+    fn alive_until(&self) -> u64 {
         let ends = self.reports.iter().map(|report| report.ends);
         ends.max().unwrap_or(0)
     }
@@ -64,39 +64,39 @@ impl LiveSession {
 impl Ledger {
     /// Records a server's report that it has or lost the client. Checks the remaining time in the
     /// answer.
-    pub(super) fn hear_server(
+    pub(super) fn on_connection_report(
         &mut self,
         command: &Command,
         id: SessionId,
         ttl_ms: u64,
         taken: &[TakenGrant],
     ) -> Checked {
-        let (now, floor) = (self.now, self.floor());
+        let (now, floor) = (self.now, self.grace_floor());
         let mut all = self.sessions.iter_mut();
         let Some(alive) = all.find(|one| one.id == id) else {
-            return hold(false, "only a living session is kept alive", || {
+            return ensure(false, "only a living session is kept alive", || {
                 format!("{id}")
             });
         };
         let lost = matches!(command.operation, Operation::Detach { .. });
         let told = if lost {
-            alive.hear_lost(command.command_id, now, floor);
+            alive.on_detach(command.command_id, now, floor);
             alive.ends
         } else {
-            alive.hear_kept(command.command_id, now, floor);
-            alive.held_up()
+            alive.on_keep_alive(command.command_id, now, floor);
+            alive.alive_until()
         };
         let (ends, left) = (alive.ends, told.saturating_sub(now) / MS);
-        hold(
+        ensure(
             left == ttl_ms,
             "a session lives as long as a server holds it up",
             || format!("{command:?}: {ttl_ms} ms, and not {left}"),
         )?;
         if !lost {
-            return self.hear_taken(command.zone, id, taken);
+            return self.check_taken_reported(command.zone, id, taken);
         }
-        self.believes_no_longer(id, ends);
-        hold(
+        self.cap_validity(id, ends);
+        ensure(
             taken.is_empty(),
             "a disconnected session is told nothing",
             || format!("{command:?}: {taken:?}"),
@@ -105,10 +105,10 @@ impl Ledger {
 
     /// Checks that no session outlives its ttl after the last keep-alive, or the last server that
     /// has its client.
-    pub(super) fn living_sessions_were_kept_alive(&self, step: &Step<'_>) -> Checked {
+    pub(super) fn check_session_expiry(&self, step: &Step<'_>) -> Checked {
         let over = |one: &&LiveSession| one.kept <= self.now || one.ends <= self.now;
         let late = self.sessions.iter().find(over);
-        hold(
+        ensure(
             late.is_none() || !step.settled,
             "no session ends late",
             || format!("{:?}", late.map(|one| one.id)),

@@ -1,6 +1,6 @@
 //! Promises about grants that are converted, and about those that operators take.
 
-use super::{Checked, Ledger, LiveGrant, Step, Violation, WaitingClaim, hold};
+use super::{Checked, Ledger, LiveGrant, Step, Violation, WaitingClaim, ensure};
 use crate::model::{compatible, covers};
 use tenure_core::base::ids::{Fence, ZoneId};
 use tenure_core::protocol::answer::Grant;
@@ -10,39 +10,39 @@ use tenure_core::protocol::lock_set::{LockSet, Part};
 
 impl Ledger {
     /// Records a change to less, or to as much. It keeps the fence.
-    pub(super) fn hear_less(&mut self, command: &Command, fence: Fence) -> Checked {
+    pub(super) fn on_downgrade(&mut self, command: &Command, fence: Fence) -> Checked {
         let shown = || format!("{command:?}");
         let Operation::Convert(convert) = &command.operation else {
-            return hold(false, "a conversion needs a request", shown);
+            return ensure(false, "a conversion needs a request", shown);
         };
-        let held = self.held(command.zone, fence);
+        let held = self.held_mut(command.zone, fence);
         let Some(held) = held.filter(|_| fence == convert.fence) else {
-            return hold(false, "only what is held is converted", shown);
+            return ensure(false, "only what is held is converted", shown);
         };
-        let less = is_no_more(&held.parts, &convert.parts);
-        held.parts = with(&held.parts, &convert.parts);
-        hold(less, "more has another fence", shown)
+        let less = is_covered(&held.parts, &convert.parts);
+        held.parts = after_conversion(&held.parts, &convert.parts);
+        ensure(less, "more has another fence", shown)
     }
 
     /// Records what a conversion waits for: the locks whose mode it changes.
-    pub(super) fn waits_to_change(
+    pub(super) fn conversion_wait_set(
         &mut self,
         zone: ZoneId,
         convert: &Convert,
     ) -> Result<LockSet, Violation> {
         let shown = || format!("{convert:?}");
-        let once = self.converts(zone, convert.fence).is_none();
-        hold(once, "a grant is converted once at a time", shown)?;
-        let held = self.held(zone, convert.fence);
-        let Some(held) = held.filter(|held| !is_no_more(&held.parts, &convert.parts)) else {
+        let once = self.waiting_conversion(zone, convert.fence).is_none();
+        ensure(once, "a grant is converted once at a time", shown)?;
+        let held = self.held_mut(zone, convert.fence);
+        let Some(held) = held.filter(|held| !is_covered(&held.parts, &convert.parts)) else {
             return Err(Violation("a downgrade never waits", shown()));
         };
-        Ok(changes(&held.parts, &convert.parts))
+        Ok(changed_locks(&held.parts, &convert.parts))
     }
 
     /// Records a change to more. It is a new grant with a higher fence than all before. It replaces
     /// the old one for the rest of its time.
-    pub(super) fn hear_more(&mut self, old: Fence, asked: &LockSet, grant: &Grant) -> Checked {
+    pub(super) fn on_upgrade(&mut self, old: Fence, asked: &LockSet, grant: &Grant) -> Checked {
         let shown = || format!("{old} is now {grant:?}");
         let zone = grant.zone;
         let at = self
@@ -50,25 +50,25 @@ impl Ledger {
             .iter()
             .position(|held| (held.zone, held.fence) == (zone, old));
         let Some(at) = at else {
-            return hold(false, "only what is held is converted", shown);
+            return ensure(false, "only what is held is converted", shown);
         };
         let mut held = self.held.remove(at);
-        self.hear_fence(grant)?;
-        hold(
+        self.check_new_fence(grant)?;
+        ensure(
             held.wanted.is_none(),
             "a revoked grant is not upgraded",
             shown,
         )?;
-        hold(
-            !is_no_more(&held.parts, asked),
+        ensure(
+            !is_covered(&held.parts, asked),
             "less keeps the fence",
             shown,
         )?;
         self.anew
-            .push((zone, grant.fence, changes(&held.parts, asked)));
-        self.respects_delays(grant)?;
+            .push((zone, grant.fence, changed_locks(&held.parts, asked)));
+        self.check_grant_respects_delays(grant)?;
         (held.fence, held.renewals) = (grant.fence, 0);
-        held.parts = with(&held.parts, asked);
+        held.parts = after_conversion(&held.parts, asked);
         let left = held
             .ends
             .map(|ends| ends.saturating_sub(self.now) / 1_000_000);
@@ -76,14 +76,14 @@ impl Ledger {
             && grant.entered == held.entered
             && modes(&grant.parts) == modes(&held.parts)
             && (held.session.is_some() || grant.remaining_ms == left);
-        hold(same, "more lasts no longer, and is all the rest", shown)?;
+        ensure(same, "more lasts no longer, and is all the rest", shown)?;
         self.held.push(held);
         Ok(())
     }
 
     /// Checks that an operator took exactly the grant that it named. The session of the holder will
     /// learn of it.
-    pub(super) fn hear_force(&mut self, step: &Step<'_>, held: &LiveGrant) -> Checked {
+    pub(super) fn on_force(&mut self, step: &Step<'_>, held: &LiveGrant) -> Checked {
         let mut commands = step.input.commands.iter();
         let asked = commands.any(|command| {
             let Operation::Force(force) = &command.operation else {
@@ -92,25 +92,25 @@ impl Ledger {
             let here = command.zone == held.zone && held.parts.of(&force.key).is_some();
             here && force.fence == held.fence && force.after_ms.is_none()
         });
-        self.note_taken(held.session, held.fence);
-        hold(asked, "only what was looked at is taken", || {
+        self.record_taken(held.session, held.fence);
+        ensure(asked, "only what was looked at is taken", || {
             format!("{}", held.fence)
         })
     }
 
-    pub(super) fn converts(&self, zone: ZoneId, fence: Fence) -> Option<&WaitingClaim> {
+    pub(super) fn waiting_conversion(&self, zone: ZoneId, fence: Fence) -> Option<&WaitingClaim> {
         let mut all = self.waiting.iter().filter(|one| one.zone == zone);
         all.find(|one| one.converts == Some(fence))
     }
 
     /// Checks that no conversion waits for another one that is behind it.
-    pub(super) fn no_two_convert_for_ever(
+    pub(super) fn check_no_upgrade_deadlock(
         &self,
         step: &Step<'_>,
         zone: ZoneId,
         key: &Key,
     ) -> Checked {
-        let line = step.after.line(zone, key);
+        let line = step.after.wait_queue(zone, key);
         let converts = self.waiting.iter().filter(|one| line.contains(&one.id));
         let both = converts.filter_map(|one| {
             let mut held = self.held.iter();
@@ -133,7 +133,7 @@ impl Ledger {
                     .all(|(_, held)| compatible(*held, *wanted)),
             }
         });
-        hold(fine || !step.settled, "no two convert for ever", || {
+        ensure(fine || !step.settled, "no two convert for ever", || {
             format!("{key}: {both:?}")
         })
     }
@@ -158,7 +158,7 @@ const fn permits(mode: Mode) -> u32 {
     }
 }
 
-fn is_no_more(held: &LockSet, asked: &LockSet) -> bool {
+fn is_covered(held: &LockSet, asked: &LockSet) -> bool {
     asked.iter().all(|asked| {
         let held = held.of(&asked.key).map(|part| part.mode);
         held.is_some_and(|held| match (held, asked.mode) {
@@ -169,14 +169,14 @@ fn is_no_more(held: &LockSet, asked: &LockSet) -> bool {
 }
 
 /// The requested changes. The other locks are not waited for.
-fn changes(held: &LockSet, asked: &LockSet) -> LockSet {
+fn changed_locks(held: &LockSet, asked: &LockSet) -> LockSet {
     let held = modes(held);
     let same = |part: &&Part| held.contains(&(&part.key, without_capacity(part.mode)));
     let changed = asked.iter().filter(|part| !same(part)).cloned();
     LockSet::new(changed.collect()).expect("it asks for more")
 }
 
-fn with(held: &LockSet, asked: &LockSet) -> LockSet {
+fn after_conversion(held: &LockSet, asked: &LockSet) -> LockSet {
     let parts = held.iter().map(|part| asked.of(&part.key).unwrap_or(part));
     LockSet::new(parts.cloned().collect()).expect("a claim stays one")
 }

@@ -1,19 +1,19 @@
 //! No deadlock: if all clients that can act release what they have, every claim is served.
 
-use super::{Checked, Ledger, LiveGrant, Step, WaitingClaim, hold};
+use super::{Checked, Ledger, LiveGrant, Step, WaitingClaim, ensure};
 use crate::model::compatible;
 use tenure_core::base::ids::{SessionId, TicketId, ZoneId};
 use tenure_core::protocol::command::Mode;
 use tenure_core::protocol::lock_set::{LockSet, Part};
 
 impl Ledger {
-    pub(super) fn no_session_waits_for_itself(&self, step: &Step<'_>) -> Checked {
+    pub(super) fn check_no_deadlock(&self, step: &Step<'_>) -> Checked {
         if !step.settled {
             return Ok(());
         }
         for (zone, _) in &self.highest {
             let stuck = self.stuck_tickets(*zone);
-            hold(stuck.is_empty(), "no session waits for itself", || {
+            ensure(stuck.is_empty(), "no session waits for itself", || {
                 format!("{stuck:?}")
             })?;
         }
@@ -47,12 +47,12 @@ impl Ledger {
                     return true;
                 }
                 let is_behind = |other: &&WaitingClaim| {
-                    other.stands_before(one) && shares(&other.parts, &one.parts)
+                    other.is_ahead_of(one) && has_common_lock(&other.parts, &one.parts)
                 };
                 let first = !waiting
                     .iter()
                     .any(|other| other.id != one.id && is_behind(other));
-                first && !kept.iter().any(|held| is_in_the_way(held, one))
+                first && !kept.iter().any(|held| is_blocking(held, one))
             });
             match served {
                 Some(at) => waiting.remove(at),
@@ -67,18 +67,18 @@ impl Ledger {
     }
 }
 
-fn is_in_the_way(held: &LiveGrant, of: &WaitingClaim) -> bool {
-    let both = both(&held.parts, &of.parts);
+fn is_blocking(held: &LiveGrant, of: &WaitingClaim) -> bool {
+    let both = common_lock_modes(&held.parts, &of.parts);
     let mut both = both.iter();
     of.converts != Some(held.fence) && both.any(|(held, asked)| !compatible(*held, *asked))
 }
 
-fn shares(one: &LockSet, other: &LockSet) -> bool {
-    !both(one, other).is_empty()
+fn has_common_lock(one: &LockSet, other: &LockSet) -> bool {
+    !common_lock_modes(one, other).is_empty()
 }
 
 /// The modes in which two claims want the locks that both name. Permits are in no deadlock.
-fn both(one: &LockSet, other: &LockSet) -> Vec<(Mode, Mode)> {
+fn common_lock_modes(one: &LockSet, other: &LockSet) -> Vec<(Mode, Mode)> {
     let both = one.iter().filter_map(|Part { key, mode }| {
         let other = other.of(key)?.mode;
         let by_number = matches!(other, Mode::Permits { .. });

@@ -1,7 +1,7 @@
 //! Promises about retries: a request takes effect once.
 
-use super::{Ledger, Violation, hold};
-use crate::model::is_same;
+use super::{Ledger, Violation, ensure};
+use crate::model::is_retry_of;
 use tenure_core::base::ids::{RequestId, RequestSeq, SessionId, ZoneId};
 use tenure_core::base::limits::DEDUPE_MS;
 use tenure_core::protocol::answer::Answer;
@@ -28,23 +28,23 @@ enum RetryName {
 impl Ledger {
     /// Whether this is the answer to a retry, which changes nothing. Then it must be the first
     /// answer, or report the same grant or ticket.
-    pub(super) fn a_retry_is_told_what_was(
+    pub(super) fn check_retry_answer(
         &mut self,
         command: &Command,
         answer: &Answer,
     ) -> Result<bool, Violation> {
-        let Some(name) = name_of(command) else {
+        let Some(name) = retry_name_of(command) else {
             return Ok(false);
         };
         let mut all = self.requests.iter();
         let first = all.find(|one| one.zone == command.zone && one.name == name);
         let Some(first) = first else {
-            self.note(command, name, answer);
+            self.record_request(command, name, answer);
             return Ok(false);
         };
-        if !is_same(&first.operation, &command.operation) {
+        if !is_retry_of(&first.operation, &command.operation) {
             let refused = matches!(answer, Answer::Refused(_));
-            hold(refused, "a name is that of one request", || {
+            ensure(refused, "a name is that of one request", || {
                 format!("{command:?}: {answer:?}")
             })?;
             return Ok(true);
@@ -59,17 +59,17 @@ impl Ledger {
             ) => was == is,
             (was, is) => was == is,
         };
-        hold(same, "a retry is told what was", || {
+        ensure(same, "a retry is told what was", || {
             format!("{:?}, then {answer:?}", first.answer)
         })?;
         Ok(true)
     }
 
-    fn note(&mut self, command: &Command, name: RetryName, answer: &Answer) {
+    fn record_request(&mut self, command: &Command, name: RetryName, answer: &Answer) {
         let kept = match (name, answer) {
             (_, Answer::Refused(_)) => return,
             (RetryName::Number(..), _) => None,
-            (RetryName::Key(_), _) => Some(kept_until(self.now)),
+            (RetryName::Key(_), _) => Some(retention_end(self.now)),
         };
         self.requests.push(Request {
             zone: command.zone,
@@ -82,7 +82,7 @@ impl Ledger {
 
     /// Removes names that may be used again. A name is kept while the grant or ticket of its
     /// request lives, and for a while after that.
-    pub(super) fn forget(&mut self) {
+    pub(super) fn expire_requests(&mut self) {
         let (held, waiting, now) = (&self.held, &self.waiting, self.now);
         self.requests.retain_mut(|one| {
             let zone = one.zone;
@@ -95,7 +95,7 @@ impl Ledger {
                 _ => false,
             };
             if lives && one.until.is_some() {
-                one.until = Some(kept_until(now));
+                one.until = Some(retention_end(now));
             }
             one.until.is_none_or(|until| now < until)
         });
@@ -103,12 +103,12 @@ impl Ledger {
 }
 
 /// 60 s from now, rounded up to a second.
-const fn kept_until(now: u64) -> u64 {
+const fn retention_end(now: u64) -> u64 {
     (now + DEDUPE_MS * 1_000_000).div_ceil(SECOND) * SECOND
 }
 
 /// Renewals, keep-alives and confirms are carried out each time.
-const fn name_of(command: &Command) -> Option<RetryName> {
+const fn retry_name_of(command: &Command) -> Option<RetryName> {
     match (&command.operation, command.client) {
         (Operation::Renew { .. } | Operation::KeepAlive { .. } | Operation::Confirm { .. }, _)
         | (_, RetryIdentity::None) => None,

@@ -1,11 +1,11 @@
 //! Promises about events: each grant and each end is reported once, in time, and to the right
 //! client.
 
-use super::claims::is_whole;
+use super::claims::is_complete_grant;
 use super::queue_order::Arrival;
 use super::revoked::was_revoked_before;
 use super::waiter_presence::ClientPresence;
-use super::{Checked, Ledger, LiveGrant, LiveSession, Step, WaitingClaim, command_of, hold};
+use super::{Checked, Ledger, LiveGrant, LiveSession, Step, WaitingClaim, command_of, ensure};
 use tenure_core::base::ids::{Fence, SessionId, TicketId, ZoneId};
 use tenure_core::protocol::answer::{Answer, Event, Grant, Loss, Refusal};
 use tenure_core::protocol::command::{Command, Lifetime, Operation, RetryIdentity};
@@ -13,18 +13,18 @@ use tenure_core::protocol::command::{Command, Lifetime, Operation, RetryIdentity
 const MS: u64 = 1_000_000;
 
 impl Ledger {
-    pub(super) fn hear(&mut self, step: &Step<'_>) -> Checked {
-        self.a_command_is_done_once(step)?;
-        self.hear_servers(step);
+    pub(super) fn on_events(&mut self, step: &Step<'_>) -> Checked {
+        self.check_executed_once(step)?;
+        self.record_server_boots(step);
         let away = self.waiting.iter_mut().filter(|one| one.callers.are_away);
-        away.for_each(WaitingClaim::may_have_any_again);
+        away.for_each(WaitingClaim::rejoin_all_queues);
         // Renewals come before everything else in an entry (rule 22), even if they are reported
         // later.
         for event in step.events {
             if let Event::Answered { command_id, answer } = event
                 && let Some(command) = command_of(step, *command_id)
             {
-                self.hear_renewal(command, answer)?;
+                self.on_renewal(command, answer)?;
             }
         }
         for event in step.events {
@@ -32,45 +32,45 @@ impl Ledger {
                 Event::Answered { command_id, answer } => {
                     let command = command_of(step, *command_id);
                     let Some(command) = command else {
-                        return hold(false, "an answer needs a request", || {
+                        return ensure(false, "an answer needs a request", || {
                             format!("{command_id:?}")
                         });
                     };
                     if let Answer::Queued { ticket, .. } | Answer::Offered { ticket } = answer {
-                        self.hear_caller(step, command, *ticket);
+                        self.on_presence_report(step, command, *ticket);
                     }
-                    self.record_known_grants(command, answer)?;
-                    if !self.a_retry_is_told_what_was(command, answer)? {
-                        self.hear_answer(step, command, answer)?;
+                    self.record_grant_delivery(command, answer)?;
+                    if !self.check_retry_answer(command, answer)? {
+                        self.on_answer(step, command, answer)?;
                     }
                 }
-                Event::Offered { ticket } => self.hear_offer(step, *ticket)?,
-                Event::PassedOver { ticket } => self.hear_passed_over(*ticket)?,
-                Event::Ended { ticket, answer } => self.hear_end(step, *ticket, answer)?,
+                Event::Offered { ticket } => self.on_offer(step, *ticket)?,
+                Event::PassedOver { ticket } => self.on_passed_over(*ticket)?,
+                Event::Ended { ticket, answer } => self.on_ticket_ended(step, *ticket, answer)?,
                 Event::Lost {
                     fence, zone, loss, ..
-                } => self.hear_loss(step, *zone, *fence, loss)?,
+                } => self.on_loss(step, *zone, *fence, loss)?,
                 // Checked with the answer to its command, which follows.
                 Event::Revoked { .. } => {}
-                Event::SessionExpired { session } => self.hear_expiry(*session)?,
-                Event::SessionKilled { session, .. } => self.hear_kill(step, *session)?,
+                Event::SessionExpired { session } => self.on_session_expired(*session)?,
+                Event::SessionKilled { session, .. } => self.on_session_killed(step, *session)?,
             }
         }
         self.record_absent_callers(step)
     }
 
-    fn a_command_is_done_once(&mut self, step: &Step<'_>) -> Checked {
+    fn check_executed_once(&mut self, step: &Step<'_>) -> Checked {
         for event in step.events {
             if let Event::Answered { command_id, .. } = event {
                 let new = !self.answered.contains(command_id);
-                hold(new, "a command is done once", || format!("{command_id:?}"))?;
+                ensure(new, "a command is done once", || format!("{command_id:?}"))?;
                 self.answered.push(*command_id);
             }
         }
         Ok(())
     }
 
-    fn hear_renewal(&mut self, command: &Command, answer: &Answer) -> Checked {
+    fn on_renewal(&mut self, command: &Command, answer: &Answer) -> Checked {
         let is_kept = matches!(command.operation, Operation::KeepAlive { .. });
         match answer {
             Answer::Renewed {
@@ -80,18 +80,18 @@ impl Ledger {
                 remaining_ms,
                 ..
             } if !matches!(command.operation, Operation::Unheard { .. }) => {
-                self.hear_renewed(command, *fence, (*ttl_ms, *remaining_ms), *revoked_ms)
+                self.on_lease_renewed(command, *fence, (*ttl_ms, *remaining_ms), *revoked_ms)
             }
             Answer::KeptAlive {
                 session,
                 ttl_ms,
                 taken,
-            } if is_kept => self.hear_server(command, *session, *ttl_ms, taken),
+            } if is_kept => self.on_connection_report(command, *session, *ttl_ms, taken),
             _ => Ok(()),
         }
     }
 
-    fn hear_answer(&mut self, step: &Step<'_>, command: &Command, answer: &Answer) -> Checked {
+    fn on_answer(&mut self, step: &Step<'_>, command: &Command, answer: &Answer) -> Checked {
         let zone = command.zone;
         match answer {
             Answer::Granted(grant) => {
@@ -102,34 +102,34 @@ impl Ledger {
                     return Ok(());
                 }
                 if let Operation::Convert(convert) = &command.operation {
-                    self.may_get_more(zone)?;
-                    return self.hear_more(convert.fence, &convert.parts, grant);
+                    self.check_zone_not_frozen(zone)?;
+                    return self.on_upgrade(convert.fence, &convert.parts, grant);
                 }
                 let Operation::Acquire(claim) = &command.operation else {
-                    return hold(false, "only claims are granted", || format!("{command:?}"));
+                    return ensure(false, "only claims are granted", || format!("{command:?}"));
                 };
-                if self.held(zone, grant.fence).is_none() {
-                    self.may_begin(zone)?;
+                if self.held_mut(zone, grant.fence).is_none() {
+                    self.check_zone_open(zone)?;
                 }
-                self.gets_what_it_asked_for(claim, grant)?;
-                self.hear_grant(session_of(command.client), claim.life, grant)
+                self.check_grant_matches_claim(claim, grant)?;
+                self.on_grant(session_of(command.client), claim.life, grant)
             }
-            Answer::Queued { ticket, .. } => self.hear_queued(command, *ticket),
+            Answer::Queued { ticket, .. } => self.on_queued(command, *ticket),
             Answer::Released {
                 fence,
                 already: false,
                 entered,
-            } => self.hear_release(zone, *fence, *entered),
-            Answer::Transferred { fence, to } => self.hear_transfer(step, command, *fence, *to),
+            } => self.on_release(zone, *fence, *entered),
+            Answer::Transferred { fence, to } => self.on_transfer(step, command, *fence, *to),
             Answer::SessionOpened { session, ttl_ms } => {
-                self.hear_opened(command, *session, *ttl_ms)
+                self.on_session_opened(command, *session, *ttl_ms)
             }
             Answer::KeptAlive {
                 session,
                 ttl_ms,
                 taken,
             } if matches!(command.operation, Operation::Detach { .. }) => {
-                self.hear_server(command, *session, *ttl_ms, taken)
+                self.on_connection_report(command, *session, *ttl_ms, taken)
             }
             Answer::SessionClosed { session } => {
                 self.sessions.retain(|one| one.id != *session);
@@ -137,35 +137,35 @@ impl Ledger {
                 Ok(())
             }
             Answer::Passed { .. } | Answer::Refused(Refusal::FenceBehind { .. }) => {
-                self.hear_gate(command, answer)
+                self.on_gate_answer(command, answer)
             }
             Answer::Configured { mark } => {
-                self.hear_configured(command, *mark);
+                self.on_configured(command, *mark);
                 Ok(())
             }
-            Answer::Written { version } => self.hear_written(command, *version),
-            Answer::Converted { fence } => self.hear_less(command, *fence),
+            Answer::Written { version } => self.on_written(command, *version),
+            Answer::Converted { fence } => self.on_downgrade(command, *fence),
             Answer::Forced {
                 fence,
                 remaining_ms,
                 hard: false,
                 ..
-            } => self.hear_revoked(step, command, *fence, *remaining_ms),
+            } => self.on_revoked(step, command, *fence, *remaining_ms),
             _ => Ok(()),
         }
     }
 
-    fn hear_opened(&mut self, command: &Command, id: SessionId, ttl_ms: u64) -> Checked {
+    fn on_session_opened(&mut self, command: &Command, id: SessionId, ttl_ms: u64) -> Checked {
         let zone = command.zone;
         let new = !self.opened.contains(&(zone, id));
-        hold(new, "a session's number is new", || format!("{id}"))?;
-        self.may_begin(zone)?;
+        ensure(new, "a session's number is new", || format!("{id}"))?;
+        self.check_zone_open(zone)?;
         self.opened.push((zone, id));
         let Operation::OpenSession {
             threads, grace_ms, ..
         } = command.operation
         else {
-            return hold(false, "a session needs a request", || format!("{id}"));
+            return ensure(false, "a session needs a request", || format!("{id}"));
         };
         let mut alive = LiveSession {
             zone,
@@ -178,28 +178,23 @@ impl Ledger {
             threads,
             taken: Vec::new(),
         };
-        alive.hear_kept(command.command_id, self.now, self.floor());
+        alive.on_keep_alive(command.command_id, self.now, self.grace_floor());
         self.sessions.push(alive);
         Ok(())
     }
 
     /// Checks that a grant is new, or that its own session entered it again.
-    fn hear_grant(
-        &mut self,
-        asked_by: Option<SessionId>,
-        life: Lifetime,
-        grant: &Grant,
-    ) -> Checked {
+    fn on_grant(&mut self, asked_by: Option<SessionId>, life: Lifetime, grant: &Grant) -> Checked {
         let shown = || format!("{grant:?}");
-        if let Some(held) = self.held(grant.zone, grant.fence) {
+        if let Some(held) = self.held_mut(grant.zone, grant.fence) {
             let once_more = held.entered > 0 && grant.entered == held.entered + 1;
             held.entered = grant.entered;
             held.delay_ms = held.delay_ms.max(grant.delay_ms);
-            hold(once_more, "each entry is counted", shown)?;
+            ensure(once_more, "each entry is counted", shown)?;
             let own = grant.session.is_some() && grant.session == asked_by;
-            return hold(own, "only the session itself enters", shown);
+            return ensure(own, "only the session itself enters", shown);
         }
-        self.hear_fence(grant)?;
+        self.check_new_fence(grant)?;
         let lasts = match life {
             Lifetime::Lease { ttl_ms: ms } | Lifetime::Fixed { ms } => Some(ms),
             Lifetime::Static | Lifetime::Session => None,
@@ -209,7 +204,7 @@ impl Ledger {
             Lifetime::Session => grant.session.is_some(),
             Lifetime::Fixed { .. } => false,
         };
-        hold(whole, "a wait spends no time to live", shown)?;
+        ensure(whole, "a wait spends no time to live", shown)?;
         self.held.push(LiveGrant {
             zone: grant.zone,
             fence: grant.fence,
@@ -224,44 +219,44 @@ impl Ledger {
             entered: grant.entered,
             delay_ms: grant.delay_ms,
         });
-        self.respects_delays(grant)
+        self.check_grant_respects_delays(grant)
     }
 
     /// Checks that a fence is higher than all of earlier entries, and differs from those of this
     /// entry.
-    pub(super) fn hear_fence(&mut self, grant: &Grant) -> Checked {
+    pub(super) fn check_new_fence(&mut self, grant: &Grant) -> Checked {
         let mut all = self.highest.iter();
         let (_, highest) = all.find(|(zone, _)| *zone == grant.zone).expect("a zone");
         let fence = (grant.zone, grant.fence);
         let new = grant.fence > *highest && !self.granted.contains(&fence);
         self.granted.push(fence);
-        hold(new, "fences only grow", || format!("{grant:?}"))
+        ensure(new, "fences only grow", || format!("{grant:?}"))
     }
 
-    fn hear_queued(&mut self, command: &Command, ticket: TicketId) -> Checked {
+    fn on_queued(&mut self, command: &Command, ticket: TicketId) -> Checked {
         if self.waiting.iter().any(|one| one.id == ticket) {
             return Ok(());
         }
         let (mut priority, mut any, mut life) = (0, false, Lifetime::Session);
         let (parts, wait_ms, converts) = match &command.operation {
             Operation::Acquire(claim) => {
-                self.may_begin(command.zone)?;
+                self.check_zone_open(command.zone)?;
                 (priority, any, life) = (claim.priority, claim.any.is_some(), claim.life);
-                let Some(parts) = self.waits_for(command.zone, claim) else {
-                    return hold(false, "taints keep claims out", || format!("{command:?}"));
+                let Some(parts) = self.awaited_locks(command.zone, claim) else {
+                    return ensure(false, "taints keep claims out", || format!("{command:?}"));
                 };
                 (parts, claim.wait_ms, None)
             }
             Operation::Convert(convert) => {
-                self.may_get_more(command.zone)?;
-                let parts = self.waits_to_change(command.zone, convert)?;
+                self.check_zone_not_frozen(command.zone)?;
+                let parts = self.conversion_wait_set(command.zone, convert)?;
                 (parts, convert.wait_ms, Some(convert.fence))
             }
-            _ => return hold(false, "only claims wait", || format!("{command:?}")),
+            _ => return ensure(false, "only claims wait", || format!("{command:?}")),
         };
         let mut others = self.waiting.iter().filter(|one| one.zone == command.zone);
         let last = others.all(|one| one.id < ticket);
-        hold(last, "tickets are numbered as they come", || {
+        ensure(last, "tickets are numbered as they come", || {
             format!("{ticket}")
         })?;
         let at = self.now;
@@ -276,7 +271,7 @@ impl Ledger {
             came: Arrival { at, priority },
             ends: at + wait_ms * MS,
             waits_until: at + wait_ms * MS,
-            callers: ClientPresence::of(command),
+            callers: ClientPresence::from_command(command),
             offered: false,
             converts,
         });
@@ -284,15 +279,15 @@ impl Ledger {
     }
 
     /// Checks that each release leaves the lock once, and that the last one ends the grant.
-    fn hear_release(&mut self, zone: ZoneId, fence: Fence, entered: u32) -> Checked {
-        let Some(held) = self.held(zone, fence) else {
-            return hold(false, "only what is held is released", || {
+    fn on_release(&mut self, zone: ZoneId, fence: Fence, entered: u32) -> Checked {
+        let Some(held) = self.held_mut(zone, fence) else {
+            return ensure(false, "only what is held is released", || {
                 format!("{fence}")
             });
         };
         let was = held.entered;
         held.entered = entered;
-        hold(
+        ensure(
             entered == 0 || entered + 1 == was,
             "each release leaves once",
             || format!("{fence}: {was}, and then {entered}"),
@@ -306,15 +301,15 @@ impl Ledger {
         Ok(())
     }
 
-    fn hear_offer(&mut self, step: &Step<'_>, ticket: TicketId) -> Checked {
+    fn on_offer(&mut self, step: &Step<'_>, ticket: TicketId) -> Checked {
         let (now, level, boots) = (self.now, self.level, &self.boots);
         let offered = self.waiting.iter().find(|one| one.id == ticket);
         if let Some(waiting) = offered {
-            self.may_get_more(waiting.zone)?;
+            self.check_zone_not_frozen(waiting.zone)?;
         }
         let mut all = self.waiting.iter_mut();
         let Some(waiting) = all.find(|one| one.id == ticket) else {
-            return hold(false, "only a waiting claim gets an offer", || {
+            return ensure(false, "only a waiting claim gets an offer", || {
                 format!("{ticket}")
             });
         };
@@ -323,7 +318,7 @@ impl Ledger {
         waiting.callers.are_away = false;
         waiting.leave_other_queues(step);
         let outlives = waiting.session.is_none() || waiting.life == Lifetime::Static;
-        hold(
+        ensure(
             outlives,
             "what ends with a session is granted at once",
             || format!("{ticket}"),
@@ -331,10 +326,10 @@ impl Ledger {
     }
 
     /// Checks that a wait ends once, and not too early.
-    fn hear_end(&mut self, step: &Step<'_>, ticket: TicketId, answer: &Answer) -> Checked {
+    fn on_ticket_ended(&mut self, step: &Step<'_>, ticket: TicketId, answer: &Answer) -> Checked {
         let at = self.waiting.iter().position(|one| one.id == ticket);
         let Some(at) = at else {
-            return hold(false, "each end of a wait is told once", || {
+            return ensure(false, "each end of a wait is told once", || {
                 format!("{ticket}")
             });
         };
@@ -342,19 +337,19 @@ impl Ledger {
         if let Answer::Refused(Refusal::WaitTimeout { .. }) = answer {
             let (ends, now) = (waiting.ends, self.now);
             // An offer can outlast the wait. The claim then ends when its client leaves.
-            let is_left = waiting.is_asked_in_session()
+            let is_left = waiting.needs_offer_in_session()
                 && waiting.waits_until <= now
-                && !Self::was_there(step, waiting.zone, waiting.id);
-            hold(ends <= now || is_left, "no wait ends early", || {
+                && !Self::was_present(step, waiting.zone, waiting.id);
+            ensure(ends <= now || is_left, "no wait ends early", || {
                 format!("{ticket}: {ends}, {now}")
             })?;
         }
         if *answer == Answer::Refused(Refusal::Cancelled) {
-            self.waiters_keep_their_claims(step, &waiting)?;
+            self.check_waiter_keeps_claim(step, &waiting)?;
         }
         if *answer == Answer::Refused(Refusal::Revoked) {
             let told = was_revoked_before(step, &waiting);
-            return hold(
+            return ensure(
                 told,
                 "a conversion ends when its grant is wanted back",
                 || format!("{ticket}"),
@@ -364,81 +359,81 @@ impl Ledger {
             return Ok(());
         };
         let lives = waiting.session.is_none() || self.session_ends(waiting.session).is_some();
-        hold(lives, "an ended session is granted nothing", || {
+        ensure(lives, "an ended session is granted nothing", || {
             format!("{grant:?}")
         })?;
-        if !waiting.offered && self.held(grant.zone, grant.fence).is_none() {
-            self.may_get_more(grant.zone)?;
+        if !waiting.offered && self.held_mut(grant.zone, grant.fence).is_none() {
+            self.check_zone_not_frozen(grant.zone)?;
         }
         if let Some(old) = waiting.converts {
-            return self.hear_more(old, &waiting.parts, grant);
+            return self.on_upgrade(old, &waiting.parts, grant);
         }
-        if self.held(grant.zone, grant.fence).is_none() {
+        if self.held_mut(grant.zone, grant.fence).is_none() {
             // A session's claim whose offer has ended may get another lock in the same entry.
             let again = waiting
                 .any_of
                 .as_ref()
-                .filter(|_| waiting.is_asked_in_session());
-            let whole = is_whole(&waiting.parts, waiting.any, &grant.parts)
-                || again.is_some_and(|all| is_whole(all, true, &grant.parts));
-            hold(whole, "all or nothing, or one of many", || {
+                .filter(|_| waiting.needs_offer_in_session());
+            let whole = is_complete_grant(&waiting.parts, waiting.any, &grant.parts)
+                || again.is_some_and(|all| is_complete_grant(all, true, &grant.parts));
+            ensure(whole, "all or nothing, or one of many", || {
                 format!("{grant:?} of {:?}", waiting.parts)
             })?;
         }
-        self.lasts_as_asked(step, &waiting, grant)?;
-        self.hear_grant(waiting.session, waiting.life, grant)
+        self.check_static_lifetime(step, &waiting, grant)?;
+        self.on_grant(waiting.session, waiting.life, grant)
     }
 
     /// Checks that a loss is reported once, and not too early unless an operator took the lock.
-    fn hear_loss(&mut self, step: &Step<'_>, zone: ZoneId, fence: Fence, loss: &Loss) -> Checked {
+    fn on_loss(&mut self, step: &Step<'_>, zone: ZoneId, fence: Fence, loss: &Loss) -> Checked {
         let mut all = self.held.iter();
         let at = all.position(|held| (held.zone, held.fence) == (zone, fence));
         let Some(at) = at else {
-            return hold(false, "each loss is told once", || format!("{fence}"));
+            return ensure(false, "each loss is told once", || format!("{fence}"));
         };
         let over = self.is_over(self.held[at].session, self.held[at].ends);
         let (ends, now) = (self.held[at].ends, self.now);
         let held = self.held.remove(at);
-        self.keep(&held);
+        self.begin_lock_delay(&held);
         if let Loss::Forced(_) = loss {
-            return self.hear_force(step, &held);
+            return self.on_force(step, &held);
         }
-        hold(over, "no grant ends early", || {
+        ensure(over, "no grant ends early", || {
             format!("{fence}: {ends:?}, {now}")
         })?;
-        self.holder_has_stopped_believing(&held, loss)
+        self.check_validity_ended(&held, loss)
     }
 
-    fn hear_expiry(&mut self, session: SessionId) -> Checked {
+    fn on_session_expired(&mut self, session: SessionId) -> Checked {
         let Some(at) = self.sessions.iter().position(|one| one.id == session) else {
-            return hold(false, "the end of a session is told once", || {
+            return ensure(false, "the end of a session is told once", || {
                 format!("{session}")
             });
         };
         let ends = self.sessions[at].ends;
         self.sessions.remove(at);
         let now = self.now;
-        hold(ends <= now, "no session ends early", || {
+        ensure(ends <= now, "no session ends early", || {
             format!("{session}: {ends}, {now}")
         })
     }
 
     /// Checks that an operator requested the early end of a session.
-    fn hear_kill(&mut self, step: &Step<'_>, session: SessionId) -> Checked {
+    fn on_session_killed(&mut self, step: &Step<'_>, session: SessionId) -> Checked {
         let lived = self.sessions.iter().any(|one| one.id == session);
         self.sessions.retain(|one| one.id != session);
         let mut commands = step.input.commands.iter();
         let asked = commands.any(
             |command| matches!(&command.operation, Operation::Kill(kill) if kill.session == session),
         );
-        hold(
+        ensure(
             lived && asked,
             "a session ends by a kill if it is asked for",
             || format!("{session}"),
         )
     }
 
-    pub(super) fn held(&mut self, zone: ZoneId, fence: Fence) -> Option<&mut LiveGrant> {
+    pub(super) fn held_mut(&mut self, zone: ZoneId, fence: Fence) -> Option<&mut LiveGrant> {
         let mut all = self.held.iter_mut();
         all.find(|held| (held.zone, held.fence) == (zone, fence))
     }

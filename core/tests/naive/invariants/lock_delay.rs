@@ -1,7 +1,7 @@
 //! Promises about the lock delay: a lost grant keeps out for a while the claims that it kept out
 //! before, and no others.
 
-use super::{Checked, Ledger, LiveGrant, Step, hold};
+use super::{Checked, Ledger, LiveGrant, Step, ensure};
 use crate::model::compatible;
 use tenure_core::base::ids::{Fence, ZoneId};
 use tenure_core::protocol::answer::Grant;
@@ -18,7 +18,7 @@ pub(super) struct DelayedGrant {
 
 impl Ledger {
     /// Begins the lock delay of a lost grant.
-    pub(super) fn keep(&mut self, held: &LiveGrant) {
+    pub(super) fn begin_lock_delay(&mut self, held: &LiveGrant) {
         if held.delay_ms > 0 {
             self.kept.push(DelayedGrant {
                 zone: held.zone,
@@ -30,14 +30,14 @@ impl Ledger {
     }
 
     /// Checks that a new grant is compatible with the lost ones.
-    pub(super) fn respects_delays(&self, grant: &Grant) -> Checked {
+    pub(super) fn check_grant_respects_delays(&self, grant: &Grant) -> Checked {
         let lasts = |kept: &&DelayedGrant| kept.zone == grant.zone && kept.ends > self.now;
         for kept in self.kept.iter().filter(lasts) {
             let fits = grant.parts.iter().all(|part| {
                 let lost = kept.parts.of(&part.key);
                 lost.is_none_or(|lost| compatible(lost.mode, part.mode))
             });
-            hold(fits, "a lock delay keeps others out", || {
+            ensure(fits, "a lock delay keeps others out", || {
                 format!("{grant:?} beside {}, lost", kept.fence)
             })?;
         }
@@ -45,7 +45,7 @@ impl Ledger {
     }
 
     /// Checks that each lock delay belongs to a lost grant, and is not longer than requested.
-    pub(super) fn what_is_kept_was_lost(&self, step: &Step<'_>) -> Checked {
+    pub(super) fn check_lock_delays(&self, step: &Step<'_>) -> Checked {
         let mut told: Vec<(ZoneId, Fence, &Key)> = Vec::new();
         for kept in self.kept.iter().filter(|kept| kept.ends > self.now) {
             told.extend(
@@ -62,8 +62,8 @@ impl Ledger {
                     .map(|lost| (*zone, lost.fence, &lock.key)),
             );
         }
-        let agree = step.agrees(told.clone(), seen.clone());
-        hold(agree, "a lock delay begins with a loss, and ends", || {
+        let agree = step.events_match_state(told.clone(), seen.clone());
+        ensure(agree, "a lock delay begins with a loss, and ends", || {
             format!("told {told:?}, seen {seen:?}")
         })
     }

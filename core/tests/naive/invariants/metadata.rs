@@ -1,7 +1,7 @@
 //! What is written on a lock stays until it is overwritten, whichever client holds the lock. Taints
 //! keep new claims out.
 
-use super::{Checked, Ledger, Step, hold};
+use super::{Checked, Ledger, Step, ensure};
 use bytes::Bytes;
 use tenure_core::base::ids::{Fence, Version, ZoneId};
 use tenure_core::protocol::command::{Acquire, Command, Operation, Write};
@@ -18,42 +18,42 @@ pub(super) struct LockMetadata {
 }
 
 impl Ledger {
-    pub(super) fn hear_written(&mut self, command: &Command, version: Version) -> Checked {
+    pub(super) fn on_written(&mut self, command: &Command, version: Version) -> Checked {
         let shown = || format!("{command:?}: {version}");
         let Operation::Write(write) = &command.operation else {
-            return hold(false, "only a write is answered as written", shown);
+            return ensure(false, "only a write is answered as written", shown);
         };
         let (zone, key) = (command.zone, &write.key);
         let holds = write.fence.is_none_or(|fence| {
-            let held = self.held(zone, fence);
+            let held = self.held_mut(zone, fence);
             held.is_some_and(|held| held.parts.of(key).is_some())
         });
-        hold(holds, "a holder writes while it holds the lock", shown)?;
-        let card = self.card(zone, key).cloned();
+        ensure(holds, "a holder writes while it holds the lock", shown)?;
+        let card = self.metadata(zone, key).cloned();
         let was = card.as_ref().map_or(0, |card| card.version.get());
         let knew = write.expect.is_none_or(|seen| seen.get() == was);
-        hold(knew, "no writer undoes what it has not seen", shown)?;
+        ensure(knew, "no writer undoes what it has not seen", shown)?;
         self.written
             .retain(|one| (one.zone, &one.key) != (zone, key));
-        let Some(card) = after(card, write, version) else {
-            return hold(version.get() == 0, "what is empty was never written", shown);
+        let Some(card) = apply_write(card, write, version) else {
+            return ensure(version.get() == 0, "what is empty was never written", shown);
         };
         let new = version > self.newest;
         self.newest = version;
         let key = key.clone();
         self.written.push(LockMetadata { zone, key, card });
-        hold(new, "versions only grow", shown)
+        ensure(new, "versions only grow", shown)
     }
 
     /// Checks that neither time nor other commands change what is written.
-    pub(super) fn what_is_written_stays(&self, step: &Step<'_>) -> Checked {
+    pub(super) fn check_metadata_unchanged(&self, step: &Step<'_>) -> Checked {
         for (zone, lock) in &step.after.locks {
             let gate = self.gate(*zone, &lock.key);
             // A gate is shown with the value, and also without one.
             let alone = (gate != NOTHING.gate).then_some(NOTHING);
-            let written = self.card(*zone, &lock.key).cloned().or(alone);
+            let written = self.metadata(*zone, &lock.key).cloned().or(alone);
             let written = written.map(|card| MetadataView { gate, ..card });
-            hold(
+            ensure(
                 written == lock.card,
                 "what is written on a lock stays",
                 || format!("{lock:?}, and not {written:?}"),
@@ -63,26 +63,28 @@ impl Ledger {
     }
 
     /// Whether a new claim may take this lock, or wait for it.
-    pub(super) fn tolerates(&self, zone: ZoneId, claim: &Acquire, part: &Part) -> bool {
+    pub(super) fn tolerates_taints(&self, zone: ZoneId, claim: &Acquire, part: &Part) -> bool {
         let known = claim.tolerates.pairs();
-        let taints = self.card(zone, &part.key).map(|card| card.taints.pairs());
+        let taints = self
+            .metadata(zone, &part.key)
+            .map(|card| card.taints.pairs());
         let mut taints = taints.into_iter().flatten();
         taints.all(|taint| known.contains(&taint))
     }
 
     /// The size of everything that is written on the locks of a zone, with their names.
-    pub(super) fn bytes_written(&self, zone: ZoneId) -> usize {
+    pub(super) fn metadata_bytes(&self, zone: ZoneId) -> usize {
         let here = self.written.iter().filter(|one| one.zone == zone);
         let bytes = here.map(|LockMetadata { key, card, .. }| {
             let tags = [&card.labels, &card.taints].map(|tags| tags.as_bytes().len());
             key.as_bytes().len() + card.value.len() + tags.iter().sum::<usize>()
         });
         let alone = self.gates.iter().filter(|gate| gate.zone == zone);
-        let alone = alone.filter(|gate| self.card(zone, &gate.key).is_none());
+        let alone = alone.filter(|gate| self.metadata(zone, &gate.key).is_none());
         bytes.sum::<usize>() + alone.map(|gate| gate.key.as_bytes().len()).sum::<usize>()
     }
 
-    fn card(&self, zone: ZoneId, key: &Key) -> Option<&MetadataView> {
+    fn metadata(&self, zone: ZoneId, key: &Key) -> Option<&MetadataView> {
         let mut all = self.written.iter();
         let found = all.find(|one| (one.zone, &one.key) == (zone, key));
         found.map(|one| &one.card)
@@ -100,7 +102,11 @@ const NOTHING: MetadataView = MetadataView {
 
 /// The state after a write. `None` if nothing is left. The fence shows which holder wrote the
 /// value.
-fn after(before: Option<MetadataView>, write: &Write, version: Version) -> Option<MetadataView> {
+fn apply_write(
+    before: Option<MetadataView>,
+    write: &Write,
+    version: Version,
+) -> Option<MetadataView> {
     let before = before.unwrap_or(NOTHING);
     let (mut value, mut fence) = (before.value, before.fence);
     if let Some(new) = &write.value {

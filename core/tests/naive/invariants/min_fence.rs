@@ -1,7 +1,7 @@
 //! Promises about gates: after a fence has passed, no lower one passes, unless the gate was
 //! removed.
 
-use super::{Checked, Ledger, hold};
+use super::{Checked, Ledger, ensure};
 use tenure_core::base::ids::{Fence, ZoneId};
 use tenure_core::protocol::answer::{Answer, Refusal};
 use tenure_core::protocol::command::{Command, Operation, RetryIdentity};
@@ -15,7 +15,7 @@ pub(super) struct Gate {
 }
 
 impl Ledger {
-    pub(super) fn hear_gate(&mut self, command: &Command, answer: &Answer) -> Checked {
+    pub(super) fn on_gate_answer(&mut self, command: &Command, answer: &Answer) -> Checked {
         let Operation::Pass { key, fence } = &command.operation else {
             return Ok(());
         };
@@ -24,19 +24,19 @@ impl Ledger {
         match (answer, fence) {
             (Answer::Passed { gate }, Some(fence)) => {
                 let rises = gate == fence && *fence >= highest && fence.get() > 0;
-                hold(rises, "no lower fence passes after a higher one", shown)?;
-                let given = self.was_given(command.zone, *fence);
-                hold(given, "what was never given passes nowhere", shown)?;
+                ensure(rises, "no lower fence passes after a higher one", shown)?;
+                let given = self.was_granted(command.zone, *fence);
+                ensure(given, "what was never given passes nowhere", shown)?;
             }
             (Answer::Passed { gate }, None) => {
-                hold(gate.get() == 0, "a gate is taken away as a whole", shown)?;
+                ensure(gate.get() == 0, "a gate is taken away as a whole", shown)?;
             }
             // A retry gets the first answer, even if the gate was removed since.
             (Answer::Refused(_), _) if command.client != RetryIdentity::None => return Ok(()),
             (Answer::Refused(Refusal::FenceBehind { gate }), fence) => {
                 let late = fence.is_some_and(|fence| fence < highest);
                 let told = late && *gate == highest;
-                return hold(told, "only a late fence is refused", shown);
+                return ensure(told, "only a late fence is refused", shown);
             }
             _ => return Ok(()),
         }
@@ -59,7 +59,7 @@ impl Ledger {
 
     /// Whether a fence was granted. A fence below a granted one counts too, since not all are
     /// recorded.
-    fn was_given(&self, zone: ZoneId, fence: Fence) -> bool {
+    fn was_granted(&self, zone: ZoneId, fence: Fence) -> bool {
         let all = self.highest.iter().chain(&self.granted);
         let mut here = all.filter(|(of, _)| *of == zone);
         here.any(|(_, given)| fence <= *given)

@@ -2,7 +2,7 @@
 //! arrival one minute earlier. So a claim is never overtaken by one of the same priority, or by one
 //! that came nine minutes later.
 
-use super::{Checked, Ledger, Step, WaitingClaim, hold, ticket_of};
+use super::{Checked, Ledger, Step, WaitingClaim, ensure, ticket_of};
 use core::cmp::Ordering;
 use tenure_core::base::ids::{TicketId, ZoneId};
 use tenure_core::machine::LockView;
@@ -22,25 +22,25 @@ pub(super) struct Arrival {
 
 impl Arrival {
     /// The arrival after the priority is taken into account.
-    fn counts_as(self) -> i128 {
+    fn effective_time(self) -> i128 {
         i128::from(self.at) - i128::from(self.priority) * i128::from(MINUTE)
     }
 
     /// Whether a later claim is served before an earlier one.
-    fn passes(self, earlier: Self) -> bool {
-        self.counts_as() < earlier.counts_as()
+    fn overtakes(self, earlier: Self) -> bool {
+        self.effective_time() < earlier.effective_time()
     }
 }
 
 impl WaitingClaim {
     /// Whether a claim is ahead of another: first those with an offer, then conversions, then the
     /// others, and last those whose clients are gone.
-    pub(super) fn stands_before(&self, other: &Self) -> bool {
+    pub(super) fn is_ahead_of(&self, other: &Self) -> bool {
         let kind = |one: &Self| {
             let waits = !one.offered && one.converts.is_none();
             (one.callers.are_away, !one.offered, waits)
         };
-        let turn = |one: &Self| (one.came.counts_as(), one.id);
+        let turn = |one: &Self| (one.came.effective_time(), one.id);
         match kind(self).cmp(&kind(other)) {
             Ordering::Less => true,
             // Neither waits for the other, and their order is not promised.
@@ -53,12 +53,12 @@ impl WaitingClaim {
 
 impl Ledger {
     /// The arrival of the nth waiting claim, the latest first.
-    pub(crate) fn came(&self, nth: usize) -> Option<u64> {
+    pub(crate) fn arrival_time(&self, nth: usize) -> Option<u64> {
         let last = self.waiting.iter().rev().nth(nth);
         last.map(|waiting| waiting.came.at)
     }
 
-    pub(super) fn a_queue_has_its_order(&self, zone: ZoneId, lock: &LockView) -> Checked {
+    pub(super) fn check_queue_order(&self, zone: ZoneId, lock: &LockView) -> Checked {
         let line = lock.waiters.iter().map(|waiter| {
             let mut all = self.waiting.iter();
             let one = all.find(|one| one.zone == zone && one.id == waiter.ticket);
@@ -66,15 +66,15 @@ impl Ledger {
         });
         let line: Option<Vec<&WaitingClaim>> = line.collect();
         let in_order =
-            |line: Vec<&WaitingClaim>| line.is_sorted_by(|one, next| one.stands_before(next));
-        hold(line.is_some_and(in_order), "a line keeps its order", || {
+            |line: Vec<&WaitingClaim>| line.is_sorted_by(|one, next| one.is_ahead_of(next));
+        ensure(line.is_some_and(in_order), "a line keeps its order", || {
             format!("{lock:?}")
         })
     }
 
     /// Checks the reported positions: the number of claims ahead plus one, in the shortest queue if
     /// any lock is enough.
-    pub(super) fn positions_are_exact(&self, step: &Step<'_>) -> Checked {
+    pub(super) fn check_positions(&self, step: &Step<'_>) -> Checked {
         // A claim that is over is counted until an entry has room for its end.
         if !step.settled {
             return Ok(());
@@ -83,14 +83,14 @@ impl Ledger {
             let mut all = self.waiting.iter();
             let own = all.find(|one| one.zone == *zone && one.id == *id);
             let before = own.and_then(|own| {
-                own.count_before(|key| {
+                own.count_ahead(|key| {
                     let lock = step.after.lock(*zone, key);
                     let mut waiters = lock.into_iter().flat_map(|lock| &lock.waiters);
                     waiters.position(|waiter| waiter.ticket == *id)
                 })
             });
             let exact = before.is_some_and(|before| before as u64 + 1 == ticket.position);
-            hold(exact, "a position is how many are before", || {
+            ensure(exact, "a position is how many are before", || {
                 format!("{id}: {ticket:?}, and {before:?} are before")
             })?;
         }
@@ -100,15 +100,15 @@ impl Ledger {
     /// Checks that only claims with a right to it went ahead of a waiting claim: those with a
     /// higher priority that came little later, conversions (unless it is one itself), and those
     /// that a holder chose.
-    pub(super) fn no_claim_overtakes(
+    pub(super) fn check_no_overtaking(
         &self,
         step: &Step<'_>,
         zone: ZoneId,
         lock: &LockView,
     ) -> Checked {
-        let before = step.before.line(zone, &lock.key);
-        let after = step.after.line(zone, &lock.key);
-        let stays = |id: &TicketId| after.contains(id) && Self::was_there(step, zone, *id);
+        let before = step.before.wait_queue(zone, &lock.key);
+        let after = step.after.wait_queue(zone, &lock.key);
+        let stays = |id: &TicketId| after.contains(id) && Self::was_present(step, zone, *id);
         let Some(at) = before.iter().position(stays) else {
             return Ok(());
         };
@@ -134,8 +134,8 @@ impl Ledger {
                 who.is_some_and(|who| step.before.ticket(zone, who).is_some_and(|t| t.offered));
             let change = match served {
                 Some(grant) if grant.zone != zone => continue,
-                Some(grant) => self.changed(zone, grant.fence),
-                None => who.and_then(|who| self.change(zone, who)),
+                Some(grant) => self.applied_conversion(zone, grant.fence),
+                None => who.and_then(|who| self.requested_conversion(zone, who)),
             };
             let here = match (change, served) {
                 (Some(asked), _) => passed.converts.is_some() && asked.of(&lock.key).is_some(),
@@ -145,24 +145,25 @@ impl Ledger {
                     view.is_some_and(|view| view.parts.of(&lock.key).is_some())
                 }),
             };
-            let came_now = new_claim(step, event, who).is_some_and(|priority| {
+            let came_now = new_claim_priority(step, event, who).is_some_and(|priority| {
                 let at = self.now;
-                passed.converts.is_none() && Arrival { at, priority }.passes(passed.came)
+                passed.converts.is_none() && Arrival { at, priority }.overtakes(passed.came)
             });
-            let chosen = who.is_some_and(|who| self.was_chosen(zone, who, &lock.key));
+            let chosen = who.is_some_and(|who| self.was_transferred_to(zone, who, &lock.key));
             let ahead = who.is_some_and(|who| ahead.contains(&who));
             let came_back = who.is_some_and(|who| {
                 let was = step.before.ticket(zone, who);
                 let passed =
                     |event: &Event| matches!(event, Event::PassedOver { ticket } if *ticket == who);
                 // Reads do not show a claim whose offer is over, until an entry has room for it.
-                let was_hidden = was.is_none() && new_claim(step, event, Some(who)).is_none();
+                let was_hidden =
+                    was.is_none() && new_claim_priority(step, event, Some(who)).is_none();
                 was_hidden
                     || was.is_some_and(|was| was.passed_over)
                     || step.events.iter().any(passed)
             });
             let fair = !here || came_back || entered || offered || ahead || came_now || chosen;
-            hold(fair, "no claim overtakes", || {
+            ensure(fair, "no claim overtakes", || {
                 format!("{event:?} before {first} of {}", lock.key)
             })?;
         }
@@ -170,14 +171,14 @@ impl Ledger {
     }
 
     /// The requested modes, if a ticket converts a grant.
-    fn change(&self, zone: ZoneId, ticket: TicketId) -> Option<&LockSet> {
+    fn requested_conversion(&self, zone: ZoneId, ticket: TicketId) -> Option<&LockSet> {
         let mut all = self.waiting.iter();
         let found = all.find(|one| one.zone == zone && one.id == ticket)?;
         found.converts.map(|_| &found.parts)
     }
 
     /// Whether a holder of this lock transferred it to this ticket.
-    fn was_chosen(&self, zone: ZoneId, ticket: TicketId, key: &Key) -> bool {
+    fn was_transferred_to(&self, zone: ZoneId, ticket: TicketId, key: &Key) -> bool {
         let mut all = self.chosen.iter();
         all.any(|(of, to, parts)| (*of, *to) == (zone, ticket) && parts.of(key).is_some())
     }
@@ -185,7 +186,7 @@ impl Ledger {
 
 /// The priority of a claim that is served in the entry in which it came, at once or after it was
 /// queued.
-fn new_claim(step: &Step<'_>, event: &Event, who: Option<TicketId>) -> Option<u8> {
+fn new_claim_priority(step: &Step<'_>, event: &Event, who: Option<TicketId>) -> Option<u8> {
     let asked = |event: &Event| match event {
         Event::Answered { command_id, .. } => priority_of(super::command_of(step, *command_id)?),
         _ => None,

@@ -1,7 +1,7 @@
 //! Promises about revoked locks: no holder loses a lock while it may believe that it has it, and no
 //! holder keeps it for longer than it was told.
 
-use super::{Checked, Ledger, LiveGrant, Step, WaitingClaim, hold};
+use super::{Checked, Ledger, LiveGrant, Step, WaitingClaim, ensure};
 use tenure_core::base::ids::{Fence, SessionId, ZoneId};
 use tenure_core::base::level::Level;
 use tenure_core::base::time::ClusterTime;
@@ -28,7 +28,7 @@ impl Revocation {
 impl Ledger {
     /// Records a revocation. The end is not before what the holder may believe, and not after an
     /// earlier revocation.
-    pub(super) fn hear_revoked(
+    pub(super) fn on_revoked(
         &mut self,
         step: &Step<'_>,
         command: &Command,
@@ -36,31 +36,31 @@ impl Ledger {
         remaining_ms: Option<u64>,
     ) -> Checked {
         let shown = || format!("{command:?}: {remaining_ms:?} ms");
-        let (now, floor, zone) = (self.now, self.floor(), command.zone);
+        let (now, floor, zone) = (self.now, self.grace_floor(), command.zone);
         let asked = match &command.operation {
             Operation::Force(force) if force.fence == fence => force.after_ms.map(|ms| (force, ms)),
             _ => None,
         };
-        let held = self.held(zone, fence);
+        let held = self.held_mut(zone, fence);
         let held = held.filter(|held| held.life != Lifetime::Static);
         let held = held.map(|held| (held.session, held.ends));
         let (Some((force, after_ms)), Some((session, ends))) = (asked, held) else {
-            return hold(false, "only what was looked at is wanted back", shown);
+            return ensure(false, "only what was looked at is wanted back", shown);
         };
-        let told = is_written_down(step, zone, force, now, remaining_ms);
-        hold(told, "the operator of a revocation is recorded", shown)?;
-        let waits = self.converts(zone, fence).is_some();
-        hold(!waits, "a revoked grant is not upgraded", shown)?;
-        self.note_taken(session, fence);
+        let told = has_operator_event(step, zone, force, now, remaining_ms);
+        ensure(told, "the operator of a revocation is recorded", shown)?;
+        let waits = self.waiting_conversion(zone, fence).is_some();
+        ensure(!waits, "a revoked grant is not upgraded", shown)?;
+        self.record_taken(session, fence);
         let believes = ends.into_iter().chain(self.session_ends(session)).min();
         let Some(believes) = believes else {
-            return hold(
+            return ensure(
                 false,
                 "a holder that cannot be notified is not asked to release",
                 shown,
             );
         };
-        let held = self.held(zone, fence).expect("it is held");
+        let held = self.held_mut(zone, fence).expect("it is held");
         let mut wanted = Revocation {
             ends: believes.max(now + after_ms * MS),
             believes,
@@ -75,7 +75,7 @@ impl Ledger {
         }
         let left = wanted.left_ms(now);
         held.wanted = Some(wanted);
-        hold(
+        ensure(
             remaining_ms == Some(left),
             "a revoked grant lasts as long as was said, or as its holder may believe",
             || format!("{command:?}: {remaining_ms:?} ms, and not {left}"),
@@ -84,20 +84,20 @@ impl Ledger {
 
     /// Records a renewal. A lease lasts for its ttl from now, but no renewal moves the end of a
     /// revoked grant.
-    pub(super) fn hear_renewed(
+    pub(super) fn on_lease_renewed(
         &mut self,
         command: &Command,
         fence: Fence,
         (ttl_ms, remaining_ms): (u64, Option<u64>),
         revoked_ms: Option<u64>,
     ) -> Checked {
-        let (now, floor) = (self.now, self.floor());
+        let (now, floor) = (self.now, self.grace_floor());
         let counts = self.level >= Level::SENDER_TIME;
-        let Some(held) = self.held(command.zone, fence) else {
-            return hold(false, "only what is held is renewed", || format!("{fence}"));
+        let Some(held) = self.held_mut(command.zone, fence) else {
+            return ensure(false, "only what is held is renewed", || format!("{fence}"));
         };
         let Lifetime::Lease { ttl_ms: own } = held.life else {
-            return hold(false, "only a lease is renewed", || format!("{fence}"));
+            return ensure(false, "only a lease is renewed", || format!("{fence}"));
         };
         let new = match command.operation {
             Operation::Renew { ttl_ms, .. } => ttl_ms,
@@ -127,13 +127,13 @@ impl Ledger {
         if !stays || counts {
             held.life = Lifetime::Lease { ttl_ms: whole };
         }
-        hold(
+        ensure(
             remaining_ms.is_some() == (stays && counts),
             "a renewal tells if the end stays later",
             || format!("{fence}: {remaining_ms:?}"),
         )?;
         let left = held.wanted.as_ref().map(|wanted| wanted.left_ms(now));
-        hold(
+        ensure(
             ttl_ms == ends.saturating_sub(now) / MS && revoked_ms == left,
             "a renewal gives a ttl, or what is left of what is wanted back",
             || format!("{fence}: {ttl_ms} ms and {revoked_ms:?}, of {left:?}"),
@@ -141,10 +141,10 @@ impl Ledger {
     }
 
     /// Checks that the holder of a revoked grant loses it only after it stopped believing in it.
-    pub(super) fn holder_has_stopped_believing(&self, held: &LiveGrant, loss: &Loss) -> Checked {
+    pub(super) fn check_validity_ended(&self, held: &LiveGrant, loss: &Loss) -> Checked {
         let believes = held.wanted.as_ref().map_or(0, |wanted| wanted.believes);
         let hard = *loss != Loss::Expired;
-        hold(
+        ensure(
             hard || believes <= self.now,
             "no grant ends while its holder may believe in it",
             || format!("{}: {believes}, {}", held.fence, self.now),
@@ -152,7 +152,7 @@ impl Ledger {
     }
 
     /// A client without a connection believes in its locks only as long as its session lasts.
-    pub(super) fn believes_no_longer(&mut self, session: SessionId, ends: u64) {
+    pub(super) fn cap_validity(&mut self, session: SessionId, ends: u64) {
         let own = self.held.iter_mut();
         let own = own.filter(|held| held.session == Some(session));
         for wanted in own.filter_map(|held| held.wanted.as_mut()) {
@@ -161,7 +161,7 @@ impl Ledger {
     }
 
     /// Records a grant that a session must be told about until it releases the grant.
-    pub(super) fn note_taken(&mut self, session: Option<SessionId>, fence: Fence) {
+    pub(super) fn record_taken(&mut self, session: Option<SessionId>, fence: Fence) {
         let mut sessions = self.sessions.iter_mut();
         if let Some(session) = sessions.find(|one| Some(one.id) == session)
             && !session.taken.contains(&fence)
@@ -178,7 +178,7 @@ impl Ledger {
     }
 
     /// Checks that a keep-alive reports all taken and revoked grants, with their remaining time.
-    pub(super) fn hear_taken(
+    pub(super) fn check_taken_reported(
         &mut self,
         zone: ZoneId,
         session: SessionId,
@@ -190,7 +190,7 @@ impl Ledger {
         let (lives, fences) = (alive.ends, alive.taken.clone());
         let mut taken = Vec::new();
         for fence in fences {
-            let held = self.held(zone, fence);
+            let held = self.held_mut(zone, fence);
             let wanted = held.and_then(|held| held.wanted.as_mut());
             let remaining_ms = wanted.as_ref().map_or(0, |wanted| wanted.left_ms(now));
             if let Some(wanted) = wanted {
@@ -202,14 +202,14 @@ impl Ledger {
                 remaining_ms,
             });
         }
-        hold(taken == told, "a session hears what was taken", || {
+        ensure(taken == told, "a session hears what was taken", || {
             format!("{taken:?}, and is told {told:?}")
         })
     }
 }
 
 /// Whether the event for every server names the operator and the reason.
-fn is_written_down(
+fn has_operator_event(
     step: &Step<'_>,
     zone: ZoneId,
     force: &Force,

@@ -1,7 +1,7 @@
 //! Promises about transfers: the holder has the lock until the chosen client gets it, and no other
 //! client in between.
 
-use super::{Checked, Ledger, Step, WaitingClaim, hold};
+use super::{Checked, Ledger, Step, WaitingClaim, ensure};
 use crate::model::compatible;
 use tenure_core::base::ids::{Fence, TicketId};
 use tenure_core::protocol::answer::{Answer, Event};
@@ -9,7 +9,7 @@ use tenure_core::protocol::command::{Command, Operation};
 use tenure_core::protocol::lock_set::LockSet;
 
 impl Ledger {
-    pub(super) fn hear_transfer(
+    pub(super) fn on_transfer(
         &mut self,
         step: &Step<'_>,
         command: &Command,
@@ -18,7 +18,7 @@ impl Ledger {
     ) -> Checked {
         let shown = || format!("{command:?}");
         let zone = command.zone;
-        self.may_get_more(zone)?;
+        self.check_zone_not_frozen(zone)?;
         let asked = match &command.operation {
             Operation::Transfer {
                 fence: of, to: who, ..
@@ -28,29 +28,33 @@ impl Ledger {
         let mut all = self.held.iter();
         let at = all.position(|held| (held.zone, held.fence) == (zone, fence));
         let Some(at) = at.filter(|_| asked) else {
-            return hold(false, "only what is held is handed on", shown);
+            return ensure(false, "only what is held is handed on", shown);
         };
         let old = self.held.remove(at);
         let may = old.entered <= 1 && old.wanted.is_none();
-        hold(
+        ensure(
             may,
             "what others are in, or want back, is not handed on",
             shown,
         )?;
-        let Some(next) = served(step, command, to) else {
-            return hold(
+        let Some(next) = served_before_answer(step, command, to) else {
+            return ensure(
                 false,
                 "the target of a transfer is served in the same step",
                 shown,
             );
         };
         let parts = match next {
-            Some(next) => self.held(zone, next).map(|held| (held.parts.clone(), true)),
-            None => self.offered(to).map(|one| (one.parts.clone(), !one.any)),
+            Some(next) => self
+                .held_mut(zone, next)
+                .map(|held| (held.parts.clone(), true)),
+            None => self
+                .offered_claim(to)
+                .map(|one| (one.parts.clone(), !one.any)),
         };
         let (parts, known) = parts.expect("a served claim holds, or waits for its confirm");
         let about = parts.iter().any(|part| old.parts.of(&part.key).is_some());
-        hold(about, "the target of a transfer waited for the lock", shown)?;
+        ensure(about, "the target of a transfer waited for the lock", shown)?;
         // A client that got it in between would still have it, since nothing ends without an event.
         let held = self.held.iter().filter(|one| one.zone == zone);
         let held = held.filter(|one| Some(one.fence) != next);
@@ -60,13 +64,13 @@ impl Ledger {
         let offered = offered.filter(|one| one.offered && !one.any && one.id != to);
         let others = held.map(|one| &one.parts);
         let mut others = others.chain(offered.map(|one| &one.parts));
-        let fits = others.all(|others| are_beside(others, &parts));
-        hold(fits || !known, "no third one has it between the two", shown)?;
+        let fits = others.all(|others| are_compatible(others, &parts));
+        ensure(fits || !known, "no third one has it between the two", shown)?;
         self.chosen.push((zone, to, old.parts));
         Ok(())
     }
 
-    fn offered(&self, ticket: TicketId) -> Option<&WaitingClaim> {
+    fn offered_claim(&self, ticket: TicketId) -> Option<&WaitingClaim> {
         let mut all = self.waiting.iter();
         all.find(|one| one.id == ticket && one.offered)
     }
@@ -74,7 +78,7 @@ impl Ledger {
 
 /// How a ticket was served in this entry before the answer to the command: with the fence, if it
 /// was granted.
-fn served(step: &Step<'_>, command: &Command, to: TicketId) -> Option<Option<Fence>> {
+fn served_before_answer(step: &Step<'_>, command: &Command, to: TicketId) -> Option<Option<Fence>> {
     let is_answer = |event: &&Event| matches!(event, Event::Answered { command_id, .. } if *command_id == command.command_id);
     let mut before = step.events.iter().take_while(|event| !is_answer(event));
     before.find_map(|event| match event {
@@ -87,7 +91,7 @@ fn served(step: &Step<'_>, command: &Command, to: TicketId) -> Option<Option<Fen
     })
 }
 
-fn are_beside(one: &LockSet, other: &LockSet) -> bool {
+fn are_compatible(one: &LockSet, other: &LockSet) -> bool {
     one.iter().all(|part| {
         let here = other.of(&part.key);
         here.is_none_or(|here| compatible(here.mode, part.mode))

@@ -1,7 +1,7 @@
 //! Promises about the visible state: holders, waiting claims, and claims that must not be granted.
 
 use super::conversions::{modes, without_capacity};
-use super::{Checked, Ledger, Step, hold, ticket_of};
+use super::{Checked, Ledger, Step, ensure, ticket_of};
 use crate::model::compatible;
 use tenure_core::base::ids::{Fence, TicketId, ZoneId};
 use tenure_core::machine::{LockView, TicketView};
@@ -11,26 +11,26 @@ use tenure_core::protocol::key::Key;
 use tenure_core::protocol::lock_set::{LockSet, Part};
 
 impl Ledger {
-    pub(super) fn views(&self, step: &Step<'_>) -> Checked {
+    pub(super) fn check_views(&self, step: &Step<'_>) -> Checked {
         for (zone, lock) in &step.after.locks {
-            no_two_incompatible_grants(lock)?;
-            self.no_more_permits_than_the_capacity(step, *zone, lock)?;
-            self.a_queue_has_its_order(*zone, lock)?;
-            self.no_two_convert_for_ever(step, *zone, &lock.key)?;
-            self.no_claim_overtakes(step, *zone, lock)?;
+            check_holders_compatible(lock)?;
+            self.check_capacity(step, *zone, lock)?;
+            self.check_queue_order(*zone, lock)?;
+            self.check_no_upgrade_deadlock(step, *zone, &lock.key)?;
+            self.check_no_overtaking(step, *zone, lock)?;
         }
-        self.holders_match_grants(step)?;
-        self.waiters_match_queued_claims(step)?;
-        self.what_is_kept_was_lost(step)?;
-        self.what_is_written_stays(step)?;
-        self.living_sessions_were_kept_alive(step)?;
-        self.positions_are_exact(step)?;
-        self.no_claim_waits_in_vain(step)?;
-        a_refusal_changes_nothing(step)
+        self.check_holders(step)?;
+        self.check_waiters(step)?;
+        self.check_lock_delays(step)?;
+        self.check_metadata_unchanged(step)?;
+        self.check_session_expiry(step)?;
+        self.check_positions(step)?;
+        self.check_no_needless_wait(step)?;
+        check_refusal_has_no_effect(step)
     }
 
     /// Checks that exactly the living grants are shown as holders, each with all of its keys.
-    fn holders_match_grants(&self, step: &Step<'_>) -> Checked {
+    fn check_holders(&self, step: &Step<'_>) -> Checked {
         let mut told: Vec<(ZoneId, Fence, &Key, Mode, u32)> = Vec::new();
         for held in self
             .held
@@ -50,17 +50,17 @@ impl Ledger {
         }
         told.sort_unstable();
         seen.sort_unstable();
-        hold(told == seen, "all or nothing, and each end is told", || {
+        ensure(told == seen, "all or nothing, and each end is told", || {
             format!("told {told:?}, seen {seen:?}")
         })
     }
 
-    fn waiters_match_queued_claims(&self, step: &Step<'_>) -> Checked {
+    fn check_waiters(&self, step: &Step<'_>) -> Checked {
         let mut told: Vec<(ZoneId, TicketId, &Key)> = Vec::new();
         for waiting in &self.waiting {
             // A claim that is over may stay until an entry has room for its end.
             if self.is_wait_over(waiting) {
-                hold(!step.settled, "no wait ends late", || {
+                ensure(!step.settled, "no wait ends late", || {
                     format!("{}", waiting.id)
                 })?;
                 continue;
@@ -75,8 +75,8 @@ impl Ledger {
                 seen.push((*zone, waiter.ticket, &lock.key));
             }
         }
-        let agree = step.agrees(told.clone(), seen.clone());
-        hold(
+        let agree = step.events_match_state(told.clone(), seen.clone());
+        ensure(
             agree,
             "a claim waits in all of its lines, until it is told",
             || format!("told {told:?}, seen {seen:?}"),
@@ -84,11 +84,11 @@ impl Ledger {
     }
 }
 
-fn no_two_incompatible_grants(lock: &LockView) -> Checked {
+fn check_holders_compatible(lock: &LockView) -> Checked {
     for (at, one) in lock.holders.iter().enumerate() {
         for other in &lock.holders[at + 1..] {
             let fine = one.fence != other.fence && compatible(one.mode, other.mode);
-            hold(fine, "no two incompatible grants", || format!("{lock:?}"))?;
+            ensure(fine, "no two incompatible grants", || format!("{lock:?}"))?;
         }
     }
     Ok(())
@@ -97,12 +97,7 @@ fn no_two_incompatible_grants(lock: &LockView) -> Checked {
 impl Ledger {
     /// Checks that no more permits are held than the capacity, unless it was reduced. Then nothing
     /// more is granted.
-    fn no_more_permits_than_the_capacity(
-        &self,
-        step: &Step<'_>,
-        zone: ZoneId,
-        lock: &LockView,
-    ) -> Checked {
+    fn check_capacity(&self, step: &Step<'_>, zone: ZoneId, lock: &LockView) -> Checked {
         let (mut taken, mut has) = (0, 0);
         for holder in &lock.holders {
             if let Mode::Permits { n, capacity } = holder.mode {
@@ -119,10 +114,12 @@ impl Ledger {
             let old = was.is_some_and(|was| was.holders.iter().any(|h| h.fence == fence));
             // An offer is not withdrawn, and its confirm makes a new holder. Locks that a
             // conversion leaves as they are also stay with the new grant.
-            let asked = self.changed(zone, fence).map(|asked| asked.of(key));
+            let asked = self
+                .applied_conversion(zone, fence)
+                .map(|asked| asked.of(key));
             old || ticket_of(step, zone, fence).is_some() || asked == Some(None)
         });
-        hold(
+        ensure(
             taken <= has || shrinks || drains,
             "no more permits than the capacity",
             || format!("{lock:?}"),
@@ -130,7 +127,7 @@ impl Ledger {
     }
 
     /// The change that made this grant, if it was made by a conversion in this entry.
-    pub(super) fn changed(&self, zone: ZoneId, fence: Fence) -> Option<&LockSet> {
+    pub(super) fn applied_conversion(&self, zone: ZoneId, fence: Fence) -> Option<&LockSet> {
         let mut all = self.anew.iter();
         let found = all.find(|one| (one.0, one.1) == (zone, fence));
         found.map(|(.., asked)| asked)
@@ -138,7 +135,7 @@ impl Ledger {
 
     /// Checks that no claim waits without need: the first in all of its queues is served if its
     /// locks are free, or one of them if any is enough.
-    fn no_claim_waits_in_vain(&self, step: &Step<'_>) -> Checked {
+    fn check_no_needless_wait(&self, step: &Step<'_>) -> Checked {
         if !step.settled {
             return Ok(());
         }
@@ -147,12 +144,12 @@ impl Ledger {
             let own = all.find(|one| one.zone == *zone && one.id == *id);
             let vain = own.is_some_and(|own| {
                 let is_free = |part: &Part| {
-                    let line = step.after.line(*zone, &part.key);
-                    line.first() == Some(id) && could_have(step, *zone, part, own.converts)
+                    let line = step.after.wait_queue(*zone, &part.key);
+                    line.first() == Some(id) && is_grantable(step, *zone, part, own.converts)
                 };
                 !ticket.offered && !ticket.passed_over && own.is_due(ticket, is_free)
             });
-            hold(!vain, "no claim waits in vain", || {
+            ensure(!vain, "no claim waits in vain", || {
                 format!("{id}: {ticket:?}")
             })?;
         }
@@ -160,7 +157,7 @@ impl Ledger {
     }
 }
 
-fn could_have(step: &Step<'_>, zone: ZoneId, part: &Part, own: Option<Fence>) -> bool {
+fn is_grantable(step: &Step<'_>, zone: ZoneId, part: &Part, own: Option<Fence>) -> bool {
     let offered = step.after.tickets.iter();
     let offered = offered.filter(|(of, _, view)| *of == zone && view.offered);
     let offered = offered.filter_map(|(_, _, view)| mode_in(view, &part.key));
@@ -172,14 +169,14 @@ fn could_have(step: &Step<'_>, zone: ZoneId, part: &Part, own: Option<Fence>) ->
     let held = held.map(|holder| holder.mode);
     let taken = held.chain(lost.map(|lost| lost.mode)).chain(offered);
     let taken: Vec<Mode> = taken.collect();
-    fits(&taken, part)
+    is_compatible_with(&taken, part)
 }
 
 fn mode_in(view: &TicketView, key: &Key) -> Option<Mode> {
     Some(view.parts.of(key)?.mode)
 }
 
-fn fits(taken: &[Mode], part: &Part) -> bool {
+fn is_compatible_with(taken: &[Mode], part: &Part) -> bool {
     let Mode::Permits { n, capacity } = part.mode else {
         return taken.iter().all(|mode| compatible(*mode, part.mode));
     };
@@ -191,7 +188,7 @@ fn fits(taken: &[Mode], part: &Part) -> bool {
 }
 
 /// Checks that a refusal changes nothing. Other events report what time changes in the same entry.
-fn a_refusal_changes_nothing(step: &Step<'_>) -> Checked {
+fn check_refusal_has_no_effect(step: &Step<'_>) -> Checked {
     let refused = |event: &Event| {
         matches!(
             event,
@@ -217,7 +214,7 @@ fn a_refusal_changes_nothing(step: &Step<'_>) -> Checked {
     let before = step.before.clone().without_time();
     let after = step.after.clone().without_time();
     // Nothing changes without an event either.
-    hold(before == after, "a refusal changes nothing", || {
+    ensure(before == after, "a refusal changes nothing", || {
         format!("{:?}: {before:?}, then {after:?}", step.events)
     })
 }

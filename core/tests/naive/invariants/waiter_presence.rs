@@ -1,10 +1,10 @@
 //! Promises to clients that wait without a session, and to those behind them: a connected client
 //! waits until its timeout, and no free lock is kept for a client that is gone.
 
-use super::{Checked, Ledger, Step, WaitingClaim, hold, nanos};
+use super::{Checked, Ledger, Step, WaitingClaim, ensure, nanos};
 use tenure_core::base::ids::{Boot, NodeId, TicketId, ZoneId};
 use tenure_core::base::level::Level;
-use tenure_core::base::limits::{ANSWER_MS, OFFER_MS, POSITION_KEPT};
+use tenure_core::base::limits::{ANSWER_MS, OFFER_MS, POSITION_RETENTION};
 use tenure_core::protocol::answer::{Answer, Event, Grant};
 use tenure_core::protocol::command::{Command, CommandId, Lifetime, Operation, RetryIdentity};
 
@@ -23,7 +23,7 @@ pub(super) struct ClientPresence {
 }
 
 impl ClientPresence {
-    pub(super) fn of(command: &Command) -> Self {
+    pub(super) fn from_command(command: &Command) -> Self {
         Self {
             requests: vec![command.command_id],
             returns: false,
@@ -34,7 +34,7 @@ impl ClientPresence {
 
     /// Whether a server may still have the client, in the same start as then, or the client asks
     /// again by itself.
-    fn are_there(&self, boots: &[(NodeId, Boot)]) -> bool {
+    fn is_present(&self, boots: &[(NodeId, Boot)]) -> bool {
         let runs = |command_id: &CommandId| boots.contains(&(command_id.node, command_id.boot));
         self.returns || self.requests.iter().any(runs)
     }
@@ -43,8 +43,8 @@ impl ClientPresence {
 impl WaitingClaim {
     /// When an offer ends. A conversion gets only one, which lasts longer while a client is there.
     pub(super) fn offer_ends(&self, now: u64, level: Level, boots: &[(NodeId, Boot)]) -> u64 {
-        if level >= Level::IN_TIME && self.converts.is_some() && self.callers.are_there(boots) {
-            return self.waits_until.min(now + nanos(POSITION_KEPT));
+        if level >= Level::IN_TIME && self.converts.is_some() && self.callers.is_present(boots) {
+            return self.waits_until.min(now + nanos(POSITION_RETENTION));
         }
         let comes_back = self.callers.returns || self.converts.is_some();
         let is_asked = level >= Level::IN_TIME && !comes_back;
@@ -55,20 +55,20 @@ impl WaitingClaim {
 impl WaitingClaim {
     /// A session's claim for a static lock is offered the lock, and may return to the queue
     /// without an event.
-    pub(super) fn is_asked_in_session(&self) -> bool {
+    pub(super) fn needs_offer_in_session(&self) -> bool {
         self.session.is_some() && self.life == Lifetime::Static
     }
 
     /// A session's claim has lost its client, and keeps its position without one.
-    fn stand_again(&mut self, step: &Step<'_>, now: u64) {
+    fn requeue_without_client(&mut self, step: &Step<'_>, now: u64) {
         (self.offered, self.callers.are_away) = (false, false);
         self.ends = self.waits_until;
-        self.may_have_any_again();
-        self.may_come_last(step, now);
+        self.rejoin_all_queues();
+        self.allow_last_position(step, now);
     }
 
     /// A claim returns. If a session would deadlock otherwise, it is the last one from then on.
-    fn may_come_last(&mut self, step: &Step<'_>, now: u64) {
+    fn allow_last_position(&mut self, step: &Step<'_>, now: u64) {
         let came = &mut self.came;
         let mut lines = step.after.locks.iter().flat_map(|(_, lock)| &lock.waiters);
         let is_last = lines.any(|one| {
@@ -83,7 +83,7 @@ impl WaitingClaim {
 
 impl Ledger {
     /// Records a request for a waiting claim, or a server's report that it has or lost the client.
-    pub(super) fn hear_caller(&mut self, step: &Step<'_>, command: &Command, id: TicketId) {
+    pub(super) fn on_presence_report(&mut self, step: &Step<'_>, command: &Command, id: TicketId) {
         let (zone, command_id) = (command.zone, command.command_id);
         let view = step.after.ticket(zone, id);
         let is_back = view.is_some_and(|view| !view.passed_over);
@@ -93,9 +93,9 @@ impl Ledger {
         };
         // Its offer has ended without a client, before this command gives it one.
         let is_withdrawn = waiting.offered && view.is_some_and(|view| !view.offered);
-        let is_over = waiting.ends <= self.now && !waiting.callers.are_there(&self.boots);
-        if is_withdrawn && is_over && waiting.is_asked_in_session() {
-            waiting.stand_again(step, self.now);
+        let is_over = waiting.ends <= self.now && !waiting.callers.is_present(&self.boots);
+        if is_withdrawn && is_over && waiting.needs_offer_in_session() {
+            waiting.requeue_without_client(step, self.now);
         }
         match command.operation {
             Operation::CallerLeft { last, returns, .. } => {
@@ -115,11 +115,11 @@ impl Ledger {
                     waiting.ends = self.now + OFFER_MS * MS;
                 }
                 let is_converted = waiting.offered && waiting.converts.is_some();
-                if is_converted && !waiting.callers.are_there(&self.boots) {
+                if is_converted && !waiting.callers.is_present(&self.boots) {
                     waiting.ends = waiting.ends.min(self.now + OFFER_MS * MS);
                 }
-                if waiting.session.is_some() && !waiting.callers.are_there(&self.boots) {
-                    waiting.stand_again(step, self.now);
+                if waiting.session.is_some() && !waiting.callers.is_present(&self.boots) {
+                    waiting.requeue_without_client(step, self.now);
                 }
                 if !returns {
                     return;
@@ -139,22 +139,22 @@ impl Ledger {
             if !waiting.offered {
                 waiting.ends = waiting.waits_until;
             }
-            waiting.may_come_last(step, self.now);
+            waiting.allow_last_position(step, self.now);
         }
     }
 
     /// Records that a claim was passed over. Others go ahead of it until its client is back, or its
     /// time is over.
-    pub(super) fn hear_passed_over(&mut self, id: TicketId) -> Checked {
+    pub(super) fn on_passed_over(&mut self, id: TicketId) -> Checked {
         let mut all = self.waiting.iter_mut();
         let known = all.find(|one| one.id == id).map(|waiting| {
             waiting.callers.is_gone_now = true;
             waiting.offered = false;
             waiting.callers.are_away = true;
             waiting.ends = waiting.waits_until;
-            waiting.may_have_any_again();
+            waiting.rejoin_all_queues();
         });
-        hold(
+        ensure(
             known.is_some(),
             "only claims that wait are passed over",
             || format!("{id}"),
@@ -167,20 +167,20 @@ impl Ledger {
         let (now, boots) = (self.now, &self.boots);
         for waiting in &mut self.waiting {
             let is_gone_now = core::mem::take(&mut waiting.callers.is_gone_now);
-            if waiting.callers.are_away && is_gone_now && !waiting.callers.are_there(boots) {
-                waiting.ends = waiting.waits_until.min(now + nanos(POSITION_KEPT));
+            if waiting.callers.are_away && is_gone_now && !waiting.callers.is_present(boots) {
+                waiting.ends = waiting.waits_until.min(now + nanos(POSITION_RETENTION));
             }
             let was = step.before.ticket(waiting.zone, waiting.id);
-            let is_asked = waiting.is_asked_in_session();
+            let is_asked = waiting.needs_offer_in_session();
             let is_moved = is_asked || is_gone_now || was.is_some_and(|view| view.passed_over);
             let view = step.after.ticket(waiting.zone, waiting.id);
             let is_back = waiting.offered && view.is_some_and(|view| !view.offered);
-            if is_back && is_asked && !waiting.callers.are_there(boots) {
-                waiting.stand_again(step, now);
+            if is_back && is_asked && !waiting.callers.is_present(boots) {
+                waiting.requeue_without_client(step, now);
             }
             if let (Some(all), Some(view), true) = (&waiting.any_of, view, is_moved) {
                 let named = view.parts.iter().all(|part| all.of(&part.key).is_some());
-                hold(named, "a claim waits for what it asked for", || {
+                ensure(named, "a claim waits for what it asked for", || {
                     format!("{}: {view:?} of {all:?}", waiting.id)
                 })?;
                 waiting.parts.clone_from(&view.parts);
@@ -192,16 +192,16 @@ impl Ledger {
 
     /// Checks that a static lock lives with the session that waited for it only if no server could
     /// tell the client. A server may have lost the client in the same entry.
-    pub(super) fn lasts_as_asked(
+    pub(super) fn check_static_lifetime(
         &self,
         step: &Step<'_>,
         waiting: &WaitingClaim,
         grant: &Grant,
     ) -> Checked {
         let is_bound = waiting.life == Lifetime::Static && grant.life == Lifetime::Session;
-        let is_told = waiting.callers.are_there(&self.boots)
-            && Self::was_there(step, waiting.zone, waiting.id);
-        hold(
+        let is_told = waiting.callers.is_present(&self.boots)
+            && Self::was_present(step, waiting.zone, waiting.id);
+        ensure(
             !(is_bound && is_told),
             "a client that waits for a static lock gets one",
             || format!("{grant:?}"),
@@ -210,14 +210,14 @@ impl Ledger {
 
     /// Records whether the client knows of its static grant. If not, the grant ends after a while
     /// or with its session, until the client asks again.
-    pub(super) fn record_known_grants(&mut self, command: &Command, answer: &Answer) -> Checked {
+    pub(super) fn record_grant_delivery(&mut self, command: &Command, answer: &Answer) -> Checked {
         let (fence, ends, session) = match (&command.operation, command.client, answer) {
             (Operation::Unheard(unheard), _, Answer::Renewed { fence, ttl_ms, .. }) => {
-                let soon = self.now + nanos(POSITION_KEPT);
+                let soon = self.now + nanos(POSITION_RETENTION);
                 let session = unheard.session.filter(|id| !self.is_over(Some(*id), None));
                 let ends = self.session_ends(session).unwrap_or(soon);
                 let whole = *ttl_ms == (ends - self.now) / MS;
-                hold(whole, "a client has a while to ask again", || {
+                ensure(whole, "a client has a while to ask again", || {
                     format!("{fence}: {ttl_ms}")
                 })?;
                 (*fence, session.is_none().then_some(ends), session)
@@ -230,14 +230,14 @@ impl Ledger {
             ) if grant.life == Lifetime::Static => (grant.fence, None, None),
             _ => return Ok(()),
         };
-        let held = self.held(command.zone, fence);
+        let held = self.held_mut(command.zone, fence);
         let endless = held.filter(|held| held.is_static && held.leased_until.is_none());
         let is_known = endless.is_some();
         if let Some(held) = endless {
             (held.ends, held.session) = (ends, session);
             held.life = session.map_or(Lifetime::Static, |_| Lifetime::Session);
         }
-        hold(
+        ensure(
             is_known || ends.is_none(),
             "only a static grant is unheard of",
             || format!("{fence}"),
@@ -245,7 +245,7 @@ impl Ledger {
     }
 
     /// Records the latest start of each server.
-    pub(super) fn hear_servers(&mut self, step: &Step<'_>) {
+    pub(super) fn record_server_boots(&mut self, step: &Step<'_>) {
         for command_id in step.input.commands.iter().map(|command| command.command_id) {
             match self
                 .boots
@@ -259,7 +259,7 @@ impl Ledger {
     }
 
     /// Checks that a waiting client keeps its claim, unless a client or an operator ends it.
-    pub(super) fn waiters_keep_their_claims(
+    pub(super) fn check_waiter_keeps_claim(
         &self,
         step: &Step<'_>,
         waiting: &WaitingClaim,
@@ -276,7 +276,7 @@ impl Ledger {
         let is_connected = waiting.converts.is_none()
             && waiting.session.is_none()
             && waiting.callers.requests.iter().any(runs);
-        hold(
+        ensure(
             is_asked || !is_connected || self.level < Level::IN_TIME,
             "a client that waits is not cancelled",
             || format!("{}", waiting.id),
@@ -285,7 +285,7 @@ impl Ledger {
 
     /// Whether the client of a claim was there before and after this entry, and no server lost it
     /// in between.
-    pub(super) fn was_there(step: &Step<'_>, zone: ZoneId, id: TicketId) -> bool {
+    pub(super) fn was_present(step: &Step<'_>, zone: ZoneId, id: TicketId) -> bool {
         let views = [step.before, step.after].map(|seen| seen.ticket(zone, id));
         let passed_over = views.into_iter().flatten().any(|view| view.passed_over);
         let mut events = step.events.iter();

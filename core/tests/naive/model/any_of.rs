@@ -9,10 +9,10 @@ use tenure_core::protocol::lock_set::{LockSet, Part};
 impl Zone {
     /// The locks that a claim may have or wait for, or the taints that keep it out. If any lock is
     /// enough, tainted ones are left out.
-    pub(super) fn open_to(&self, claim: &Acquire) -> Result<LockSet, Vec<Answer>> {
+    pub(super) fn tolerated_locks(&self, claim: &Acquire) -> Result<LockSet, Vec<Answer>> {
         let (mut open, mut tainted) = (Vec::new(), Vec::new());
         for part in claim.parts.iter() {
-            match self.keeps_out(claim, part) {
+            match self.taint_refusal(claim, part) {
                 None => open.push(part.clone()),
                 Some(refusal) => tainted.push(Answer::Refused(refusal)),
             }
@@ -25,9 +25,13 @@ impl Zone {
 
     /// What a claim can get now. A claim waits if another one is ahead of it in the queue of a
     /// lock, even if the lock would be compatible.
-    pub(super) fn can_have(&self, ticket: &Ticket, told: Option<&LockSet>) -> Option<LockSet> {
+    pub(super) fn grantable_locks(
+        &self,
+        ticket: &Ticket,
+        told: Option<&LockSet>,
+    ) -> Option<LockSet> {
         let is_free = |part: &Part| {
-            self.is_in_front(ticket, &part.key) && self.fits_beside(part, ticket.converts)
+            self.is_first_in_queue(ticket, &part.key) && self.is_compatible(part, ticket.converts)
         };
         ticket.choose(is_free, told)
     }
@@ -45,7 +49,7 @@ impl Ticket {
         let Some(from) = &self.any else {
             return self.parts.iter().all(is_free).then(|| self.parts.clone());
         };
-        let free = in_round(&self.parts, from).into_iter();
+        let free = rotated_from(&self.parts, from).into_iter();
         let free = free.filter(|part| is_free(part));
         let free: Vec<LockSet> = free
             .map(|part| LockSet::one(part.key.clone(), part.mode))
@@ -56,7 +60,7 @@ impl Ticket {
 }
 
 /// The locks in order, beginning at a starting point.
-fn in_round<'p>(parts: &'p LockSet, from: &Key) -> Vec<&'p Part> {
+fn rotated_from<'p>(parts: &'p LockSet, from: &Key) -> Vec<&'p Part> {
     let is_before = |part: &&Part| part.key.as_bytes() < from.as_bytes();
     let (before, after): (Vec<_>, Vec<_>) = parts.iter().partition(is_before);
     after.into_iter().chain(before).collect()

@@ -32,7 +32,7 @@ impl Zone {
         told: Option<&Answer>,
     ) -> Answer {
         let session = session_of(command.client);
-        let callers = ClientPresence::of(command);
+        let callers = ClientPresence::from_command(command);
         let whole = ticket(
             (session, callers.clone()),
             claim,
@@ -42,53 +42,53 @@ impl Zone {
         );
         // Taints keep out only new holders. A session that holds the lock may enter it again.
         if claim.reentrant
-            && let Some(answer) = self.enter(&whole, now, limits, told)
+            && let Some(answer) = self.reenter(&whole, now, limits, told)
         {
             return answer;
         }
-        let open = self.open_to(claim);
+        let open = self.tolerated_locks(claim);
         let mut closed = open.clone().err().unwrap_or_default();
         if self.access != Access::Open {
             closed.push(Answer::Refused(Refusal::ZoneClosed));
         }
         let parts = match open {
             Ok(parts) if closed.is_empty() => parts,
-            Ok(_) | Err(_) => return one_of(&closed, told).expect("a reason"),
+            Ok(_) | Err(_) => return reported_or_first(&closed, told).expect("a reason"),
         };
         let mut ticket = ticket((session, callers), claim, parts, now, told);
         if ticket.holder.is_empty() {
-            ticket.holder = self.called(session);
+            ticket.holder = self.default_holder_name(session);
         }
-        let has = self.can_have(&ticket, None);
+        let has = self.grantable_locks(&ticket, None);
         let free = has.is_some();
         let mut reasons: Vec<Answer> = ticket
             .parts
             .iter()
-            .filter_map(|part| self.other_kind(part))
+            .filter_map(|part| self.usage_conflict(part))
             .map(Answer::Refused)
             .collect();
         let may_wait = claim.wait_ms > 0;
         if !free && !may_wait && reasons.is_empty() {
-            reasons.push(Answer::Refused(self.held(&ticket, now, told)));
+            reasons.push(Answer::Refused(self.held_refusal(&ticket, now, told)));
         }
         let takes = has.as_ref().unwrap_or(&ticket.parts);
-        reasons.extend(self.no_room(takes, !free && may_wait, limits));
+        reasons.extend(self.full_refusals(takes, !free && may_wait, limits));
         if !free && may_wait {
-            reasons.extend(self.cycle(&ticket, limits, told));
+            reasons.extend(self.deadlock_refusal(&ticket, limits, told));
         }
-        if let Some(answer) = one_of(&reasons, told) {
+        if let Some(answer) = reported_or_first(&reasons, told) {
             return answer;
         }
-        self.note_capacities(&claim.parts);
+        self.record_capacities(&claim.parts);
         if let Some(parts) = has {
             let served = Ticket { parts, ..ticket };
             return Answer::Granted(self.grant(&served, now, MachineChoices::fence(told)));
         }
-        self.queue(ticket)
+        self.enqueue(ticket)
     }
 
     /// The name of a client that gave no holder name: its identifier, or the number of its session.
-    fn called(&self, session: Option<SessionId>) -> Bytes {
+    fn default_holder_name(&self, session: Option<SessionId>) -> Bytes {
         let known = self.sessions.iter().find(|one| Some(one.id) == session);
         let Some(known) = known else {
             return Bytes::new();
@@ -100,7 +100,7 @@ impl Zone {
     }
 
     /// Puts a claim into the queue.
-    pub(super) fn queue(&mut self, ticket: Ticket) -> Answer {
+    pub(super) fn enqueue(&mut self, ticket: Ticket) -> Answer {
         let answer = Answer::Queued {
             ticket: ticket.id,
             position: self.position(&ticket),
@@ -110,17 +110,27 @@ impl Zone {
     }
 
     /// The refusal of a claim that does not wait, with the holders.
-    pub(super) fn held(&self, ticket: &Ticket, now: Nanos, told: Option<&Answer>) -> Refusal {
+    pub(super) fn held_refusal(
+        &self,
+        ticket: &Ticket,
+        now: Nanos,
+        told: Option<&Answer>,
+    ) -> Refusal {
         let is_free = |part: &Part| {
-            self.is_in_front(ticket, &part.key) && self.fits_beside(part, ticket.converts)
+            self.is_first_in_queue(ticket, &part.key) && self.is_compatible(part, ticket.converts)
         };
-        self.held_but(ticket, ticket.converts, is_free, now, told)
+        self.held_refusal_except(ticket, ticket.converts, is_free, now, told)
     }
 
     /// The tables that have no room for a claim.
-    pub(super) fn no_room(&self, parts: &LockSet, waits: bool, limits: &Limits) -> Vec<Answer> {
-        let waiting = self.waiting_keys();
-        let locks = waiting + self.held_keys() + parts.count() > limits.locks;
+    pub(super) fn full_refusals(
+        &self,
+        parts: &LockSet,
+        waits: bool,
+        limits: &Limits,
+    ) -> Vec<Answer> {
+        let waiting = self.waiting_key_count();
+        let locks = waiting + self.held_key_count() + parts.count() > limits.locks;
         let tickets = waits && waiting + parts.count() > limits.tickets;
         let full = [(locks, Table::Locks), (tickets, Table::Tickets)];
         let full = full.into_iter().filter(|(is_full, _)| *is_full);
@@ -130,7 +140,7 @@ impl Zone {
 
     /// The refusal of a claim that uses the lock in another way: it is shared by modes or by
     /// permits, and all claims name the same capacity.
-    pub(super) fn other_kind(&self, part: &Part) -> Option<Refusal> {
+    pub(super) fn usage_conflict(&self, part: &Part) -> Option<Refusal> {
         match (part.mode, self.usage(&part.key)) {
             (_, Usage::Free) => None,
             (Mode::Permits { capacity, .. }, Usage::ByPermits(has)) if capacity == has => None,
@@ -142,7 +152,7 @@ impl Zone {
 
     /// Enters a lock that the session already holds as re-entrant. Refuses the claim if the session
     /// has some of its locks but not all, or in a weaker mode.
-    pub(super) fn enter(
+    pub(super) fn reenter(
         &mut self,
         claim: &Ticket,
         now: Nanos,
@@ -167,10 +177,10 @@ impl Zone {
         let Some(at) = all.position(|grant| own(grant) && covered(grant)) else {
             let each = in_the_way.into_iter();
             let each = each.map(|one| Refusal::NotCovered { by: vec![one] });
-            return one_of(&each.map(Answer::Refused).collect::<Vec<_>>(), told);
+            return reported_or_first(&each.map(Answer::Refused).collect::<Vec<_>>(), told);
         };
         // A conversion will end the current token, so the lock can't be entered.
-        if self.is_converted(self.grants[at].fence) {
+        if self.has_waiting_conversion(self.grants[at].fence) {
             return Some(Answer::Refused(Refusal::Converting));
         }
         let grant = &mut self.grants[at];
@@ -183,14 +193,14 @@ impl Zone {
             grant.delay_ms = grant.delay_ms.max(claim.delay_ms);
         }
         let grant = grant.clone();
-        Some(Answer::Granted(self.tell(&grant, now, false)))
+        Some(Answer::Granted(self.grant_answer(&grant, now, false)))
     }
 
     /// Whether a lock is compatible with its holders and its offers. The grant `converts` excludes
     /// all claims except its own conversion.
-    pub(super) fn fits_beside(&self, part: &Part, converts: Option<Fence>) -> bool {
+    pub(super) fn is_compatible(&self, part: &Part, converts: Option<Fence>) -> bool {
         let mut taken = 0;
-        for beside in self.taken(&part.key, converts) {
+        for beside in self.taken_modes(&part.key, converts) {
             if !compatible(beside, part.mode) {
                 return false;
             }
@@ -206,8 +216,10 @@ impl Zone {
 
     /// The modes in which a lock is held or offered. A conversion with an offer still has its old
     /// mode. The end of a grant also ends the offer to its conversion.
-    fn taken(&self, key: &Key, but: Option<Fence>) -> Vec<Mode> {
-        let held = self.kept().filter(|grant| Some(grant.fence) != but);
+    fn taken_modes(&self, key: &Key, but: Option<Fence>) -> Vec<Mode> {
+        let held = self
+            .held_and_delayed()
+            .filter(|grant| Some(grant.fence) != but);
         let ends = |ticket: &Ticket| but.is_some() && ticket.converts == but;
         let offered = self.tickets.iter();
         let offered = offered.filter(|ticket| ticket.offered && !ends(ticket));
@@ -218,7 +230,7 @@ impl Zone {
     }
 
     pub(super) fn usage(&self, key: &Key) -> Usage {
-        let held = self.kept().map(|grant| &grant.parts);
+        let held = self.held_and_delayed().map(|grant| &grant.parts);
         let waited = self.tickets.iter().map(|ticket| &ticket.parts);
         let mut users = held.chain(waited).filter_map(|parts| parts.of(key));
         match users.next().map(|part| part.mode) {
@@ -232,7 +244,7 @@ impl Zone {
     }
 
     /// Records the capacity of locks that this claim is the first to use.
-    fn note_capacities(&mut self, parts: &LockSet) {
+    fn record_capacities(&mut self, parts: &LockSet) {
         for part in parts.iter() {
             if let Mode::Permits { capacity, .. } = part.mode {
                 self.set_capacity(&part.key, capacity);
@@ -248,7 +260,7 @@ impl Zone {
     /// Grants a claim. Its ttl begins now.
     pub(super) fn grant(&mut self, of: &Ticket, now: Nanos, fence: Fence) -> answer::Grant {
         if let Some(old) = of.converts {
-            return self.grant_anew(old, &of.parts, now, fence);
+            return self.replace_grant(old, &of.parts, now, fence);
         }
         let grant = Grant {
             fence,
@@ -275,11 +287,11 @@ impl Zone {
         };
         self.highest = self.highest.max(fence);
         self.grants.push(grant.clone());
-        self.tell(&grant, now, false)
+        self.grant_answer(&grant, now, false)
     }
 
     /// A grant, as reported to its holder.
-    pub(super) fn tell(&self, grant: &Grant, now: Nanos, replayed: bool) -> answer::Grant {
+    pub(super) fn grant_answer(&self, grant: &Grant, now: Nanos, replayed: bool) -> answer::Grant {
         answer::Grant {
             zone: self.id,
             parts: self.with_capacities(&grant.parts),
@@ -321,7 +333,7 @@ impl Zone {
 
     /// The holders that a refusal names, if they exclude the claim. Otherwise all that do. A grant
     /// that the claim would end excludes nothing.
-    pub(super) fn held_but(
+    pub(super) fn held_refusal_except(
         &self,
         ticket: &Ticket,
         ends: Option<Fence>,
@@ -337,14 +349,14 @@ impl Zone {
         let all = self.blockers(now).into_iter();
         let all = all.filter(|(_, one)| Some(one.fence) != ends);
         let in_way = all.filter(|(key, _)| in_the_way(key));
-        let by = few_of(in_way.map(|(_, blocker)| blocker).collect(), told);
+        let by = reported_or_all(in_way.map(|(_, blocker)| blocker).collect(), told);
         Refusal::Held { by }
     }
 
     /// All holders, including lost ones whose lock delay lasts.
     pub(super) fn blockers(&self, now: Nanos) -> Vec<(Key, Blocker)> {
         let mut all = self.blockers_of(|_| true);
-        all.extend(self.delays(now));
+        all.extend(self.delay_blockers(now));
         all
     }
 
@@ -365,16 +377,18 @@ impl Zone {
     }
 
     /// The grants, and the lost ones whose lock delay lasts.
-    pub(super) fn kept(&self) -> impl Iterator<Item = &Grant> {
+    pub(super) fn held_and_delayed(&self) -> impl Iterator<Item = &Grant> {
         let lost = self.lost.iter().map(|lost| &lost.grant);
         self.grants.iter().chain(lost)
     }
 
-    fn held_keys(&self) -> usize {
-        self.kept().map(|grant| grant.parts.count()).sum()
+    fn held_key_count(&self) -> usize {
+        self.held_and_delayed()
+            .map(|grant| grant.parts.count())
+            .sum()
     }
 
-    fn waiting_keys(&self) -> usize {
+    fn waiting_key_count(&self) -> usize {
         self.tickets.iter().map(|ticket| ticket.parts.count()).sum()
     }
 }
@@ -414,7 +428,7 @@ pub(super) const fn session_of(client: RetryIdentity) -> Option<SessionId> {
 }
 
 /// The named holders if all of them are right, or else all holders.
-pub(super) fn few_of(all: Vec<Blocker>, told: &[Blocker]) -> Vec<Blocker> {
+pub(super) fn reported_or_all(all: Vec<Blocker>, told: &[Blocker]) -> Vec<Blocker> {
     let honest = told.iter().all(|one| all.contains(one));
     if honest && told.is_empty() == all.is_empty() {
         told.to_vec()
@@ -424,7 +438,7 @@ pub(super) fn few_of(all: Vec<Blocker>, told: &[Blocker]) -> Vec<Blocker> {
 }
 
 /// The reported answer if it is one of the true ones, or else the first of them.
-pub(super) fn one_of(true_ones: &[Answer], told: Option<&Answer>) -> Option<Answer> {
+pub(super) fn reported_or_first(true_ones: &[Answer], told: Option<&Answer>) -> Option<Answer> {
     let first = true_ones.first()?;
     let told = told.filter(|told| true_ones.contains(told));
     Some(told.unwrap_or(first).clone())

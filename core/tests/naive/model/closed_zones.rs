@@ -1,7 +1,7 @@
 //! Zones that an operator closes for a while, and the changes of the configuration that do so.
 
 use super::Model;
-use super::claims::one_of;
+use super::claims::reported_or_first;
 use tenure_core::config::Change;
 use tenure_core::protocol::answer::{Answer, Refusal};
 use tenure_core::protocol::command::Configure;
@@ -27,7 +27,7 @@ impl Model {
         {
             reasons.push(Answer::Refused(Refusal::ConfigMoved { now: *now }));
         }
-        if let Some(answer) = one_of(&reasons, told) {
+        if let Some(answer) = reported_or_first(&reasons, told) {
             return answer;
         }
         let (Some(Answer::Configured { mark }), Change::Access { access, .. }) =

@@ -1,16 +1,16 @@
 //! Each command: its effect, its limits, how a request differs from its retry, and the name of its
 //! answer.
 
-use super::claims::{Usage, one_of, session_of};
+use super::claims::{Usage, reported_or_first, session_of};
 use super::dedup::invalid;
 use super::machine_choices::MachineChoices;
 use super::{Grant, MS, Nanos, Session, Ticket, Zone};
-use crate::event_names::refusal_word;
+use crate::event_names::refusal_name;
 use bytes::Bytes;
 use tenure_core::base::ids::{Fence, RequestSeq, SessionId, TicketId};
 use tenure_core::base::level::Level;
 use tenure_core::base::limits::{
-    FIXED_MS_MAX, GRACE_MS_MIN, HOLDER_BYTES_MAX, IDENTIFIER_BYTES_MAX, KILLED_TOLD_MAX,
+    FIXED_MS_MAX, GRACE_MS_MIN, HOLDER_BYTES_MAX, IDENTIFIER_BYTES_MAX, KILLED_SESSIONS_MAX,
     LOCK_DELAY_MS_MAX, PERMITS_MAX, PRINCIPAL_BYTES_MAX, PRIORITY_MAX, REASON_BYTES_MAX,
     TTL_MS_MAX, TTL_MS_MIN, VALUE_BYTES_MAX, WAIT_MS_MAX,
 };
@@ -26,7 +26,7 @@ use tenure_core::protocol::key::Key;
 use tenure_core::protocol::lock_set::{LockSet, Part};
 
 impl Zone {
-    pub(super) fn operate(
+    pub(super) fn execute_operation(
         &mut self,
         command: &Command,
         now: Nanos,
@@ -51,7 +51,7 @@ impl Zone {
             }
             Operation::Cancel { ticket } => self.cancel(client, *ticket, now, said),
             Operation::Confirm { ticket } => {
-                self.client_is_back(*ticket, command.command_id, now, limits);
+                self.on_client_returned(*ticket, command.command_id, now, limits);
                 self.serve(now, limits, seen, said);
                 self.confirm(*ticket, command.command_id, now, told, said)
             }
@@ -64,30 +64,30 @@ impl Zone {
                     seq: *last,
                     ..command.command_id
                 };
-                if !self.knows_callers(*ticket) {
+                if !self.tracks_presence_of(*ticket) {
                     return Answer::Refused(Refusal::NoSuchTicket);
                 }
-                self.client_left(*ticket, last, *returns, (now, limits), seen, said);
+                self.on_client_left(*ticket, last, *returns, (now, limits), seen, said);
                 self.serve(now, limits, seen, said);
-                self.tell_server(*ticket, told)
+                self.answer_report(*ticket, told)
             }
             Operation::Unheard(unheard) => {
                 let request = CommandId {
                     seq: unheard.request,
                     ..command.command_id
                 };
-                self.unheard(unheard.fence, unheard.session, request, now)
+                self.on_undelivered(unheard.fence, unheard.session, request, now)
             }
-            Operation::OpenSession { .. } => self.open(command, now, limits, told),
+            Operation::OpenSession { .. } => self.open_session(command, now, limits, told),
             Operation::KeepAlive { session } => self.keep_alive(*session, command.command_id, now),
             Operation::Detach { session } => self.detach(*session, command.command_id, now),
-            Operation::CloseSession { session } => self.close(*session, now, seen, said),
+            Operation::CloseSession { session } => self.close_session(*session, now, seen, said),
             Operation::Resize { key, capacity } => self.resize(key, *capacity),
-            Operation::Kill(kill) => self.kill(kill, now, seen, said),
+            Operation::Kill(kill) => self.kill_session(kill, now, seen, said),
             Operation::Convert(convert) => self.convert(command, convert, now, limits, told),
             Operation::Force(force) => self.force(force, now, limits, told, said),
             Operation::Write(write) => self.write(write, limits, told),
-            Operation::Pass { key, fence } => self.pass(key, *fence, limits, told),
+            Operation::Pass { key, fence } => self.pass_gate(key, *fence, limits, told),
             Operation::Configure(_) => panic!("it is about no zone"),
             Operation::SetLimit { .. }
             | Operation::RemoveLimit { .. }
@@ -137,7 +137,7 @@ impl Zone {
                 entered: grant.entered,
             };
         }
-        self.take_grant(fence, now);
+        self.remove_grant(fence, now);
         self.forget_taken(fence);
         Answer::Released {
             fence,
@@ -229,7 +229,7 @@ impl Zone {
         let Some(ticket) = all.find(|one| one.id == id).cloned() else {
             return Answer::Refused(Refusal::NoSuchTicket);
         };
-        if ticket.offered && self.level >= Level::IN_TIME && !ticket.callers.are_at(by.node) {
+        if ticket.offered && self.level >= Level::IN_TIME && !ticket.callers.is_at(by.node) {
             return Answer::Offered { ticket: id };
         }
         if !ticket.offered {
@@ -239,7 +239,7 @@ impl Zone {
             };
         }
         // The server may have restarted since the offer.
-        let ticket = match self.is_asked(&ticket) {
+        let ticket = match self.needs_offer(&ticket) {
             true => ticket,
             false => self.as_served(ticket.clone(), ticket.parts),
         };
@@ -248,7 +248,7 @@ impl Zone {
         grant
     }
 
-    fn open(
+    fn open_session(
         &mut self,
         command: &Command,
         now: Nanos,
@@ -276,7 +276,7 @@ impl Zone {
             let what = Table::Sessions;
             reasons.push(Answer::Refused(Refusal::Quota { what }));
         }
-        if let Some(answer) = one_of(&reasons, told) {
+        if let Some(answer) = reported_or_first(&reasons, told) {
             return answer;
         }
         let id = MachineChoices::session(told);
@@ -292,7 +292,7 @@ impl Zone {
             done_through: 0,
             answers: Vec::new(),
         };
-        session.live_on(command.command_id, now, self.floor);
+        session.on_keep_alive(command.command_id, now, self.floor);
         self.sessions.push(session);
         Answer::SessionOpened {
             session: id,
@@ -300,7 +300,7 @@ impl Zone {
         }
     }
 
-    fn close(
+    fn close_session(
         &mut self,
         id: SessionId,
         now: Nanos,
@@ -308,7 +308,7 @@ impl Zone {
         said: &mut Vec<Event>,
     ) -> Answer {
         if self.session(id).is_none() {
-            return Answer::Refused(self.gone(id));
+            return Answer::Refused(self.session_gone_refusal(id));
         }
         // The client closes its own session, so its claims are cancelled and its locks released.
         self.end_session(id, &Refusal::Cancelled, None, now, seen, said);
@@ -316,7 +316,7 @@ impl Zone {
     }
 
     /// Ends a session for an operator, without regard to what the client believes.
-    fn kill(
+    fn kill_session(
         &mut self,
         kill: &Kill,
         now: Nanos,
@@ -347,8 +347,8 @@ impl Zone {
     }
 
     /// Why a session does not exist, as far as that is remembered.
-    pub(super) fn gone(&self, id: SessionId) -> Refusal {
-        let mut last = self.killed.iter().rev().take(KILLED_TOLD_MAX);
+    pub(super) fn session_gone_refusal(&self, id: SessionId) -> Refusal {
+        let mut last = self.killed.iter().rev().take(KILLED_SESSIONS_MAX);
         if last.any(|killed| *killed == id) {
             Refusal::SessionKilled
         } else {
@@ -376,8 +376,8 @@ pub(super) fn is_within_bounds(command: &Command) -> bool {
         RetryIdentity::None | RetryIdentity::Key(_) => true,
     };
     let operation = match &command.operation {
-        Operation::Acquire(claim) => is_claim(claim, command.client),
-        Operation::Renew { ttl_ms, .. } => ttl_ms.is_none_or(is_ttl),
+        Operation::Acquire(claim) => is_valid_claim(claim, command.client),
+        Operation::Renew { ttl_ms, .. } => ttl_ms.is_none_or(is_valid_ttl),
         Operation::OpenSession {
             ttl_ms,
             identifier,
@@ -385,15 +385,15 @@ pub(super) fn is_within_bounds(command: &Command) -> bool {
             ..
         } => {
             let grace = grace_ms.is_none_or(|grace_ms| grace_ms >= GRACE_MS_MIN);
-            grace && is_ttl(*ttl_ms) && identifier.len() <= IDENTIFIER_BYTES_MAX
+            grace && is_valid_ttl(*ttl_ms) && identifier.len() <= IDENTIFIER_BYTES_MAX
         }
-        Operation::Resize { capacity, .. } => is_capacity(*capacity),
-        Operation::Convert(convert) => is_change(convert),
+        Operation::Resize { capacity, .. } => is_valid_capacity(*capacity),
+        Operation::Convert(convert) => is_valid_conversion(convert),
         Operation::Force(force) => {
-            is_cause(&force.cause) && force.after_ms.is_none_or(|after| after <= WAIT_MS_MAX)
+            is_valid_cause(&force.cause) && force.after_ms.is_none_or(|after| after <= WAIT_MS_MAX)
         }
-        Operation::Kill(kill) => is_cause(&kill.cause),
-        Operation::Write(write) => is_writing(write),
+        Operation::Kill(kill) => is_valid_cause(&kill.cause),
+        Operation::Write(write) => is_valid_write(write),
         // Servers send these without a client.
         Operation::Detach { .. } | Operation::CallerLeft { .. } | Operation::Unheard { .. } => {
             command.client == RetryIdentity::None
@@ -419,12 +419,13 @@ pub(super) fn is_within_bounds(command: &Command) -> bool {
     numbered && operation && command.principal.len() <= PRINCIPAL_BYTES_MAX
 }
 
-fn is_claim(claim: &Acquire, client: RetryIdentity) -> bool {
+fn is_valid_claim(claim: &Acquire, client: RetryIdentity) -> bool {
     let by_number = |part: &Part| matches!(part.mode, Mode::Permits { .. });
-    let modes = are_modes(&claim.parts) && !(claim.reentrant && claim.parts.iter().any(by_number));
+    let modes =
+        has_valid_modes(&claim.parts) && !(claim.reentrant && claim.parts.iter().any(by_number));
     let one = claim.any.is_none() || !(claim.reentrant || claim.parts.iter().any(by_number));
     let life = match claim.life {
-        Lifetime::Lease { ttl_ms } => is_ttl(ttl_ms) && !claim.reentrant,
+        Lifetime::Lease { ttl_ms } => is_valid_ttl(ttl_ms) && !claim.reentrant,
         Lifetime::Static => !claim.reentrant,
         Lifetime::Fixed { ms } => (TTL_MS_MIN..=FIXED_MS_MAX).contains(&ms) && !claim.reentrant,
         Lifetime::Session => session_of(client).is_some(),
@@ -434,40 +435,40 @@ fn is_claim(claim: &Acquire, client: RetryIdentity) -> bool {
     modes && one && life && times && named
 }
 
-fn is_change(convert: &Convert) -> bool {
-    are_modes(&convert.parts) && convert.wait_ms <= WAIT_MS_MAX
+fn is_valid_conversion(convert: &Convert) -> bool {
+    has_valid_modes(&convert.parts) && convert.wait_ms <= WAIT_MS_MAX
 }
 
-fn are_modes(parts: &LockSet) -> bool {
+fn has_valid_modes(parts: &LockSet) -> bool {
     parts.iter().all(|part| match part.mode {
-        Mode::Permits { n, capacity } => is_capacity(capacity) && (1..=capacity).contains(&n),
+        Mode::Permits { n, capacity } => is_valid_capacity(capacity) && (1..=capacity).contains(&n),
         _ => true,
     })
 }
 
 /// Whether a write changes something and is within the limits.
-fn is_writing(write: &Write) -> bool {
+fn is_valid_write(write: &Write) -> bool {
     let says = write.value.is_some() || write.labels.is_some() || write.taints.is_some();
     let value = write.value.as_ref().map_or(0, Bytes::len);
     says && value <= VALUE_BYTES_MAX
 }
 
 /// Whether a command that takes something from a client gives a reason.
-fn is_cause(cause: &Cause) -> bool {
+fn is_valid_cause(cause: &Cause) -> bool {
     cause.by.len() <= HOLDER_BYTES_MAX && (1..=REASON_BYTES_MAX).contains(&cause.reason.len())
 }
 
-fn is_ttl(ttl_ms: u64) -> bool {
+fn is_valid_ttl(ttl_ms: u64) -> bool {
     (TTL_MS_MIN..=TTL_MS_MAX).contains(&ttl_ms)
 }
 
-fn is_capacity(capacity: u32) -> bool {
+fn is_valid_capacity(capacity: u32) -> bool {
     (1..=PERMITS_MAX).contains(&capacity)
 }
 
 /// Changes a request so that it is no retry of itself. `None` for commands that are never answered
 /// from memory.
-pub(crate) fn make_other(operation: &mut Operation, keys: &[Key]) -> Option<()> {
+pub(crate) fn make_non_retry(operation: &mut Operation, keys: &[Key]) -> Option<()> {
     match operation {
         Operation::Acquire(claim) => {
             claim.parts = LockSet::one(keys[0].clone(), Mode::Null);
@@ -509,10 +510,10 @@ pub(crate) fn make_other(operation: &mut Operation, keys: &[Key]) -> Option<()> 
 }
 
 /// The name of an answer, as `words` lists it.
-pub(crate) fn answer_word(answer: &Answer) -> &'static str {
+pub(crate) fn answer_name(answer: &Answer) -> &'static str {
     match answer {
         Answer::Granted(grant) if grant.replayed => "replayed",
-        Answer::Granted(grant) if expires(grant) => "granted: static, and expires",
+        Answer::Granted(grant) if is_expiring_static(grant) => "granted: static, and expires",
         Answer::Granted(grant) if grant.entered > 1 => "granted: entered again",
         Answer::Granted(_) => "granted",
         Answer::Queued { .. } => "queued",
@@ -562,10 +563,10 @@ pub(crate) fn answer_word(answer: &Answer) -> &'static str {
         Answer::Refused(Refusal::Held { by }) if by.iter().any(|one| one.delay_ms.is_some()) => {
             "refused: held in a lock delay"
         }
-        Answer::Refused(refusal) => refusal_word(refusal),
+        Answer::Refused(refusal) => refusal_name(refusal),
     }
 }
 
-fn expires(grant: &answer::Grant) -> bool {
+fn is_expiring_static(grant: &answer::Grant) -> bool {
     grant.life == Lifetime::Static && grant.remaining_ms.is_some()
 }

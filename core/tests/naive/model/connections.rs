@@ -22,15 +22,15 @@ impl Zone {
         let floor = self.floor;
         let mut all = self.sessions.iter_mut();
         let Some(session) = all.find(|session| session.id == id) else {
-            return Answer::Refused(self.gone(id));
+            return Answer::Refused(self.session_gone_refusal(id));
         };
-        session.live_on(command_id, now, floor);
+        session.on_keep_alive(command_id, now, floor);
         // The answer leaves out the extra time after a change of leader, as with a lease.
-        let (until, taken) = (session.held_up(), session.taken.clone());
+        let (until, taken) = (session.alive_until(), session.taken.clone());
         Answer::KeptAlive {
             session: id,
             ttl_ms: until.saturating_sub(now) / MS,
-            taken: self.tell_taken(&taken, now),
+            taken: self.taken_reports(&taken, now),
         }
     }
 
@@ -42,7 +42,7 @@ impl Zone {
         let Some(session) = all.find(|session| session.id == id) else {
             return Answer::Refused(Refusal::SessionGone);
         };
-        session.lose(command_id, now, floor);
+        session.on_detach(command_id, now, floor);
         Answer::KeptAlive {
             session: id,
             ttl_ms: (session.until - now) / MS,
@@ -53,29 +53,29 @@ impl Zone {
 
 impl Session {
     /// Records that this server opened the session, or kept it alive.
-    pub(super) fn live_on(&mut self, command_id: CommandId, now: Nanos, floor: Nanos) {
+    pub(super) fn on_keep_alive(&mut self, command_id: CommandId, now: Nanos, floor: Nanos) {
         // Without a grace only the last report counts, whichever server sent it.
         if self.grace_ms.is_none() {
             self.reports.clear();
         }
         let until = now + self.ttl_ms * MS;
-        self.hear(Report { command_id, until }, floor);
+        self.record_report(Report { command_id, until }, floor);
     }
 
     /// Records that a server lost the client. A server that did not have the client changes
     /// nothing.
-    fn lose(&mut self, command_id: CommandId, now: Nanos, floor: Nanos) {
+    fn on_detach(&mut self, command_id: CommandId, now: Nanos, floor: Nanos) {
         let mut reports = self.reports.iter();
         let before = reports.find(|report| report.command_id.node == command_id.node);
         let before = before.map_or(0, |report| report.until);
         if let Some(grace_ms) = self.grace_ms {
             let until = before.min(now + grace_ms * MS);
-            self.hear(Report { command_id, until }, floor);
+            self.record_report(Report { command_id, until }, floor);
         }
     }
 
     /// Records a report. The last one of each server counts, even if others come later.
-    fn hear(&mut self, report: Report, floor: Nanos) {
+    fn record_report(&mut self, report: Report, floor: Nanos) {
         let same = |one: &Report| one.command_id.node == report.command_id.node;
         if !self
             .reports
@@ -85,10 +85,10 @@ impl Session {
             self.reports.retain(|one| !same(one));
             self.reports.push(report);
         }
-        self.until = self.held_up().max(floor);
+        self.until = self.alive_until().max(floor);
     }
 
-    fn held_up(&self) -> Nanos {
+    fn alive_until(&self) -> Nanos {
         let ends = self.reports.iter().map(|report| report.until);
         ends.max().expect("its opening keeps it alive")
     }

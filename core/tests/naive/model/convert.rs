@@ -1,6 +1,6 @@
 //! Conversion of a grant.
 
-use super::claims::{Usage, one_of, permits, session_of};
+use super::claims::{Usage, permits, reported_or_first, session_of};
 use super::machine_choices::MachineChoices;
 use super::waiter_presence::ClientPresence;
 use super::{Grant, MS, Nanos, Ticket, Zone, covers, ids};
@@ -32,10 +32,10 @@ impl Zone {
         };
         let is_less = |part: &Part| {
             let held = grant.parts.of(&part.key);
-            held.is_some_and(|held| has_as_much(held.mode, part.mode))
+            held.is_some_and(|held| is_covered(held.mode, part.mode))
         };
         let is_less = convert.parts.iter().all(is_less);
-        let mut reasons = self.reasons_against_change(&grant, &convert.parts);
+        let mut reasons = self.conversion_refusals(&grant, &convert.parts);
         // The holder of a revoked grant may change it to less, but not to more.
         if grant.revoked.is_some() && !is_less {
             reasons.push(Answer::Refused(Refusal::Revoked));
@@ -43,25 +43,25 @@ impl Zone {
         if self.access == Access::Frozen && !is_less {
             reasons.push(Answer::Refused(Refusal::ZoneClosed));
         }
-        if let Some(answer) = one_of(&reasons, told) {
+        if let Some(answer) = reported_or_first(&reasons, told) {
             return answer;
         }
         if is_less {
             let mut all = self.grants.iter_mut();
             let grant = all.find(|one| one.fence == fence).expect("it stands");
-            grant.parts = with(&grant.parts, &convert.parts);
+            grant.parts = after_conversion(&grant.parts, &convert.parts);
             return Answer::Converted { fence };
         }
         let ticket = Ticket {
             id: MachineChoices::ticket(told),
-            parts: without_those_of(&grant.parts, &convert.parts),
+            parts: changed_locks(&grant.parts, &convert.parts),
             life: grant.life,
             session: session_of(command.client),
             holder: grant.holder.clone(),
             since: now,
             until: now + convert.wait_ms * MS,
             waits_until: now + convert.wait_ms * MS,
-            callers: ClientPresence::of(command),
+            callers: ClientPresence::from_command(command),
             offered: false,
             reentrant: false,
             delay_ms: grant.delay_ms,
@@ -69,24 +69,24 @@ impl Zone {
             any: None,
             converts: Some(fence),
         };
-        if self.can_have(&ticket, None).is_some() {
+        if self.grantable_locks(&ticket, None).is_some() {
             return Answer::Granted(self.grant(&ticket, now, MachineChoices::fence(told)));
         }
-        if let Some(answer) = one_of(
-            &self.reasons_against_wait(&ticket, convert, now, limits, told),
+        if let Some(answer) = reported_or_first(
+            &self.wait_refusals(&ticket, convert, now, limits, told),
             told,
         ) {
             return answer;
         }
-        self.queue(ticket)
+        self.enqueue(ticket)
     }
 
-    fn reasons_against_change(&self, grant: &Grant, parts: &LockSet) -> Vec<Answer> {
+    fn conversion_refusals(&self, grant: &Grant, parts: &LockSet) -> Vec<Answer> {
         let mut reasons: Vec<Refusal> = parts
             .iter()
-            .filter_map(|part| self.other_kind(part))
+            .filter_map(|part| self.usage_conflict(part))
             .collect();
-        if self.is_converted(grant.fence) {
+        if self.has_waiting_conversion(grant.fence) {
             reasons.push(Refusal::Converting);
         }
         if grant.entered > 1 {
@@ -96,7 +96,7 @@ impl Zone {
         reasons.into_iter().map(Answer::Refused).collect()
     }
 
-    fn reasons_against_wait(
+    fn wait_refusals(
         &self,
         ticket: &Ticket,
         convert: &Convert,
@@ -105,12 +105,12 @@ impl Zone {
         told: Option<&Answer>,
     ) -> Vec<Answer> {
         if convert.wait_ms == 0 {
-            return vec![Answer::Refused(self.held(ticket, now, told))];
+            return vec![Answer::Refused(self.held_refusal(ticket, now, told))];
         }
-        let mut reasons = self.no_room(&ticket.parts, true, limits);
+        let mut reasons = self.full_refusals(&ticket.parts, true, limits);
         let by = self.blocking_conversions(ticket);
         reasons.extend(upgrade_deadlock(&by, told).map(Answer::Refused));
-        reasons.extend(self.cycle(ticket, limits, told));
+        reasons.extend(self.deadlock_refusal(ticket, limits, told));
         reasons
     }
 
@@ -120,14 +120,14 @@ impl Zone {
         for part in new_claim.parts.iter() {
             let key = &part.key;
             let own = self.mode_held(new_claim, key);
-            let before = self.converts_in(key);
+            let before = self.waiting_conversions(key);
             if let Mode::Permits { capacity, .. } = own {
                 let Some((front, others)) = before.split_first() else {
                     continue;
                 };
                 let kept = others.iter().chain([&new_claim]);
                 let kept: u64 = kept.map(|one| permits(self.mode_held(one, key))).sum();
-                if wanted(front, key) + kept > u64::from(capacity) {
+                if requested_permits(front, key) + kept > u64::from(capacity) {
                     all.push(self.blocker(front, key));
                 }
                 continue;
@@ -144,7 +144,7 @@ impl Zone {
 
     /// A conversion that becomes the first and waits for permits of those behind it would wait for
     /// ever.
-    pub(super) fn waits_for_those_behind(
+    pub(super) fn permit_deadlock(
         &self,
         ticket: &Ticket,
         told: Option<&Answer>,
@@ -152,7 +152,7 @@ impl Zone {
         ticket.converts?;
         let mut by = Vec::new();
         for part in ticket.parts.iter() {
-            let line = self.converts_in(&part.key);
+            let line = self.waiting_conversions(&part.key);
             let (Usage::ByPermits(capacity), Some((front, behind))) =
                 (self.usage(&part.key), line.split_first())
             else {
@@ -160,7 +160,9 @@ impl Zone {
             };
             let keep = |one: &&Ticket| permits(self.mode_held(one, &part.key));
             let kept: u64 = behind.iter().map(keep).sum();
-            if front.id == ticket.id && wanted(ticket, &part.key) + kept > u64::from(capacity) {
+            if front.id == ticket.id
+                && requested_permits(ticket, &part.key) + kept > u64::from(capacity)
+            {
                 by.extend(behind.iter().map(|one| self.blocker(one, &part.key)));
             }
         }
@@ -168,46 +170,46 @@ impl Zone {
     }
 
     /// Ends the old grant and makes the new one for the rest of its time.
-    pub(super) fn grant_anew(
+    pub(super) fn replace_grant(
         &mut self,
         old: Fence,
         parts: &LockSet,
         now: Nanos,
         fence: Fence,
     ) -> answer::Grant {
-        let old = self.take_grant(old, now);
+        let old = self.remove_grant(old, now);
         let grant = Grant {
             fence,
             renewals: 0,
-            parts: with(&old.parts, parts),
+            parts: after_conversion(&old.parts, parts),
             since: now,
             ..old
         };
         self.highest = self.highest.max(fence);
         self.grants.push(grant.clone());
-        self.tell(&grant, now, false)
+        self.grant_answer(&grant, now, false)
     }
 
     /// Ends conversions whose grant has ended.
-    pub(super) fn end_changes_of_nothing(&mut self, now: Nanos, said: &mut Vec<Event>) {
+    pub(super) fn end_orphaned_conversions(&mut self, now: Nanos, said: &mut Vec<Event>) {
         let of_nothing =
-            |ticket: &&Ticket| ticket.converts.is_some_and(|fence| !self.stands(fence));
+            |ticket: &&Ticket| ticket.converts.is_some_and(|fence| !self.has_grant(fence));
         for id in ids(self.tickets.iter().filter(of_nothing), |ticket| ticket.id) {
             self.end_ticket(id, Answer::Refused(Refusal::NotHeld), now, said);
         }
     }
 
-    pub(super) fn stands(&self, fence: Fence) -> bool {
+    pub(super) fn has_grant(&self, fence: Fence) -> bool {
         self.grants.iter().any(|grant| grant.fence == fence)
     }
 
-    pub(super) fn is_converted(&self, fence: Fence) -> bool {
+    pub(super) fn has_waiting_conversion(&self, fence: Fence) -> bool {
         let mut all = self.tickets.iter();
         all.any(|ticket| ticket.converts == Some(fence))
     }
 
-    fn converts_in(&self, key: &Key) -> Vec<&Ticket> {
-        let mut line = self.line(key);
+    fn waiting_conversions(&self, key: &Key) -> Vec<&Ticket> {
+        let mut line = self.wait_queue(key);
         line.retain(|ticket| ticket.converts.is_some());
         line
     }
@@ -230,18 +232,18 @@ fn upgrade_deadlock(by: &[Blocker], told: Option<&Answer>) -> Option<Refusal> {
         by: vec![one.clone()],
     });
     let each: Vec<Answer> = each.map(Answer::Refused).collect();
-    match one_of(&each, told) {
+    match reported_or_first(&each, told) {
         Some(Answer::Refused(refusal)) => Some(refusal),
         _ => None,
     }
 }
 
-fn wanted(ticket: &Ticket, key: &Key) -> u64 {
+fn requested_permits(ticket: &Ticket, key: &Key) -> u64 {
     ticket.parts.of(key).map_or(0, |part| permits(part.mode))
 }
 
 /// Whether the held mode covers everything that is requested.
-fn has_as_much(held: Mode, asked: Mode) -> bool {
+fn is_covered(held: Mode, asked: Mode) -> bool {
     match (held, asked) {
         (Mode::Permits { n: held, .. }, Mode::Permits { n: asked, .. }) => asked <= held,
         _ => covers(held, asked),
@@ -250,7 +252,7 @@ fn has_as_much(held: Mode, asked: Mode) -> bool {
 
 /// Removes locks that keep their mode, which are not waited for. Their capacity may have changed
 /// since the grant.
-fn without_those_of(held: &LockSet, asked: &LockSet) -> LockSet {
+fn changed_locks(held: &LockSet, asked: &LockSet) -> LockSet {
     let same = |part: &&Part| match (held.of(&part.key).map(|held| held.mode), part.mode) {
         (Some(Mode::Permits { n: held, .. }), Mode::Permits { n, .. }) => held == n,
         (held, asked) => held == Some(asked),
@@ -260,7 +262,7 @@ fn without_those_of(held: &LockSet, asked: &LockSet) -> LockSet {
 }
 
 /// The locks after a change. Those that the change does not name stay as they are.
-fn with(parts: &LockSet, changed: &LockSet) -> LockSet {
+fn after_conversion(parts: &LockSet, changed: &LockSet) -> LockSet {
     let parts = parts.iter();
     let parts = parts.map(|part| changed.of(&part.key).unwrap_or(part).clone());
     LockSet::new(parts.collect()).expect("a claim stays one")

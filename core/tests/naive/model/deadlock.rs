@@ -24,14 +24,14 @@ enum WaitTarget {
 impl Zone {
     /// The refusal of a new claim that would deadlock, with the reported circle if that is right.
     /// If there is too much to search, the service may have stopped early.
-    pub(super) fn cycle(
+    pub(super) fn deadlock_refusal(
         &self,
         new_claim: &Ticket,
         limits: &Limits,
         told: Option<&Answer>,
     ) -> Option<Answer> {
         let gave_up = Answer::Refused(Refusal::SearchLimit);
-        if told == Some(&gave_up) && self.to_look_at(new_claim) > limits.deadlock_visits {
+        if told == Some(&gave_up) && self.search_size(new_claim) > limits.deadlock_visits {
             return Some(gave_up);
         }
         let mut paths = vec![(new_claim, Vec::new())];
@@ -60,10 +60,10 @@ impl Zone {
 
     /// How many holders and queue entries each waiting claim could check, together with the claims
     /// of their sessions.
-    fn to_look_at(&self, new_claim: &Ticket) -> usize {
+    fn search_size(&self, new_claim: &Ticket) -> usize {
         let waiting = || self.tickets.iter().chain([new_claim]);
         let about = |key: &Key| {
-            let held = self.kept().map(|grant| &grant.parts);
+            let held = self.held_and_delayed().map(|grant| &grant.parts);
             let parts = held.chain(waiting().map(|ticket| &ticket.parts));
             parts.filter(|parts| parts.of(key).is_some()).count()
         };
@@ -105,13 +105,15 @@ impl Zone {
             for grant in holders.filter(|one| Some(one.fence) != ticket.converts) {
                 let keeps_out = |mode| !compatible(mode, part.mode);
                 let held = grant.parts.of(&part.key).map(|held| held.mode);
-                let next = grant.session.and_then(|id| self.claim_of(id, new_claim));
+                let next = grant
+                    .session
+                    .and_then(|id| self.blocking_claim_of(id, new_claim));
                 if let (Some(mode), Some(next)) = (held.filter(|mode| keeps_out(*mode)), next) {
                     all.push((blocker(&grant.holder, grant.fence, mode), next));
                 }
             }
             let line = self.tickets.iter().chain([new_claim]);
-            let before = line.filter(|one| one.turn() < ticket.turn());
+            let before = line.filter(|one| one.queue_key() < ticket.queue_key());
             for one in before.filter(|one| !one.offered) {
                 let next = if one.id == new_claim.id {
                     WaitTarget::Own
@@ -127,7 +129,7 @@ impl Zone {
     }
 
     /// The claim for which a session with locks waits, if it can do nothing else meanwhile.
-    fn claim_of(&self, session: SessionId, new_claim: &Ticket) -> Option<WaitTarget> {
+    fn blocking_claim_of(&self, session: SessionId, new_claim: &Ticket) -> Option<WaitTarget> {
         if !self.has_one_thread(session) {
             return None;
         }

@@ -2,7 +2,7 @@
 
 use super::claims::session_of;
 use super::machine_choices::MachineChoices;
-use super::{Model, Nanos, RememberedRequest, RequestOutcome, RetryName, Zone, forgotten_at};
+use super::{Model, Nanos, RememberedRequest, RequestOutcome, RetryName, Zone, retention_end};
 use bytes::Bytes;
 use std::collections::BTreeSet;
 use tenure_core::base::ids::TicketId;
@@ -30,8 +30,8 @@ impl Model {
             let what = Table::Zones;
             return Answer::Refused(Refusal::Quota { what });
         };
-        let answer = self.zones[nth].once(command, now, &limits, seen, said);
-        self.servers_are_those_of(nth);
+        let answer = self.zones[nth].execute_once(command, now, &limits, seen, said);
+        self.copy_servers_from(nth);
         answer
     }
 }
@@ -45,7 +45,7 @@ pub(super) fn invalid(told: Option<&Answer>) -> Answer {
 }
 
 impl Zone {
-    fn once(
+    fn execute_once(
         &mut self,
         command: &Command,
         now: Nanos,
@@ -59,31 +59,31 @@ impl Zone {
             if is_late {
                 return Answer::Refused(Refusal::Outdated);
             }
-            return self.operate(command, now, limits, seen, said);
+            return self.execute_operation(command, now, limits, seen, said);
         }
         if let Some(id) = session_of(command.client)
             && self.session(id).is_none()
         {
-            return Answer::Refused(self.gone(id));
+            return Answer::Refused(self.session_gone_refusal(id));
         }
         // A late copy of a claim keeps neither its grant nor its position.
-        let known = self.known(command).map(|kept| &kept.what);
+        let known = self.remembered_request(command).map(|kept| &kept.what);
         if is_late
             && matches!(
                 known,
                 Some(RequestOutcome::Holds(_) | RequestOutcome::Waits(_))
             )
         {
-            self.again(command, now, limits);
+            self.retry_answer(command, now, limits);
             return Answer::Refused(Refusal::Outdated);
         }
-        if let Some(ticket) = self.waits_as(command) {
-            self.client_asks(ticket, command.command_id, now, limits);
+        if let Some(ticket) = self.retried_ticket(command) {
+            self.on_client_request(ticket, command.command_id, now, limits);
             self.serve(now, limits, seen, said);
         }
-        self.hear_of_grant(command);
+        self.record_redelivery(command);
         let told = seen.answer(command.command_id);
-        if let Some(answer) = self.again(command, now, limits) {
+        if let Some(answer) = self.retry_answer(command, now, limits) {
             let quota = matches!(answer, Answer::Refused(Refusal::Quota { .. }));
             let outdated = Answer::Refused(Refusal::Outdated);
             let told_so = told == Some(&outdated);
@@ -96,13 +96,13 @@ impl Zone {
         if is_late {
             return Answer::Refused(Refusal::Outdated);
         }
-        let answer = self.operate(command, now, limits, seen, said);
+        let answer = self.execute_operation(command, now, limits, seen, said);
         self.remember(command, &answer, now);
         answer
     }
 
     /// The answer to a retry, or why this request can't be remembered.
-    fn again(&mut self, command: &Command, now: Nanos, limits: &Limits) -> Option<Answer> {
+    fn retry_answer(&mut self, command: &Command, now: Nanos, limits: &Limits) -> Option<Answer> {
         match command.client {
             RetryIdentity::None => None,
             RetryIdentity::Key(id) => {
@@ -147,7 +147,7 @@ impl Zone {
 
     /// The first answer, or the current state of a ticket or grant that still lives.
     fn replay(&self, known: &RememberedRequest, command: &Command, now: Nanos) -> Answer {
-        if !is_same(&known.operation, &command.operation) {
+        if !is_retry_of(&known.operation, &command.operation) {
             return Answer::Refused(Refusal::RequestIdReused);
         }
         match &known.what {
@@ -155,14 +155,14 @@ impl Zone {
             RequestOutcome::Holds(fence) => {
                 let grant = self.grants.iter().find(|grant| grant.fence == *fence);
                 grant.map_or(Answer::Refused(Refusal::Over), |grant| {
-                    Answer::Granted(self.tell(grant, now, true))
+                    Answer::Granted(self.grant_answer(grant, now, true))
                 })
             }
-            RequestOutcome::Waits(id) => self.tell_ticket(*id),
+            RequestOutcome::Waits(id) => self.ticket_answer(*id),
         }
     }
 
-    pub(super) fn tell_ticket(&self, id: TicketId) -> Answer {
+    pub(super) fn ticket_answer(&self, id: TicketId) -> Answer {
         let mut all = self.tickets.iter();
         let ticket = all.find(|ticket| ticket.id == id).expect("it waits");
         if ticket.offered {
@@ -177,13 +177,13 @@ impl Zone {
     fn remember(&mut self, command: &Command, answer: &Answer, now: Nanos) {
         let what = match answer {
             Answer::Granted(grant) => {
-                self.is_told(command, grant.fence);
+                self.record_immediate_delivery(command, grant.fence);
                 RequestOutcome::Holds(grant.fence)
             }
             Answer::Queued { ticket, .. } => RequestOutcome::Waits(*ticket),
             said => RequestOutcome::Said(said.clone()),
         };
-        let until = matches!(what, RequestOutcome::Said(_)).then(|| forgotten_at(now));
+        let until = matches!(what, RequestOutcome::Said(_)).then(|| retention_end(now));
         match command.client {
             RetryIdentity::None => {}
             RetryIdentity::Key(id) => self.keyed.push(RememberedRequest {
@@ -222,7 +222,7 @@ const fn is_remembered(operation: &Operation) -> bool {
 }
 
 /// Whether a request may be a retry of another one.
-pub(crate) fn is_same(first: &Operation, again: &Operation) -> bool {
+pub(crate) fn is_retry_of(first: &Operation, again: &Operation) -> bool {
     let (first, mut again) = (without_wait(first), without_wait(again));
     // A retry for any of several locks may name other ones.
     if let (Operation::Acquire(first), Operation::Acquire(again)) = (&first, &mut again)

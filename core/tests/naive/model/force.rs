@@ -1,6 +1,6 @@
 //! Commands by which operators take a grant from its holder.
 
-use super::claims::few_of;
+use super::claims::reported_or_all;
 use super::{MS, Nanos, Zone};
 use tenure_core::machine::Limits;
 use tenure_core::protocol::answer::{Answer, Event, Loss, Refusal};
@@ -26,14 +26,14 @@ impl Zone {
                 Some(Answer::Refused(Refusal::FenceChanged { by })) => by.as_slice(),
                 _ => &[],
             };
-            let by = few_of(by.map(|(_, one)| one).collect(), told);
+            let by = reported_or_all(by.map(|(_, one)| one).collect(), told);
             return Answer::Refused(Refusal::FenceChanged { by });
         };
         if let Some(after_ms) = force.after_ms {
             return self.revoke(&grant, force, after_ms, now, limits, said);
         }
         let remaining_ms = self.end_of(&grant).map(|until| (until - now) / MS);
-        if let Some(refusal) = self.note_taken(&grant, limits) {
+        if let Some(refusal) = self.record_taken(&grant, limits) {
             return Answer::Refused(refusal);
         }
         let lost = self.lose_grant(fence, now, Loss::Forced(force.cause.clone()));

@@ -14,7 +14,7 @@ pub(super) struct DelayedGrant {
 impl Zone {
     /// Ends a grant that its holder did not release.
     pub(super) fn lose_grant(&mut self, fence: Fence, now: Nanos, loss: Loss) -> Event {
-        let grant = self.take_grant(fence, now);
+        let grant = self.remove_grant(fence, now);
         let event = Event::Lost {
             zone: self.id,
             keys: grant.parts.iter().map(|part| part.key.clone()).collect(),
@@ -31,7 +31,7 @@ impl Zone {
 
     /// The lost grants, as refusals name them. Includes those that are over, until their end is
     /// reported.
-    pub(super) fn delays(&self, now: Nanos) -> Vec<(Key, Blocker)> {
+    pub(super) fn delay_blockers(&self, now: Nanos) -> Vec<(Key, Blocker)> {
         let mut all = Vec::new();
         let is_over =
             |grant: &&Grant| grant.delay_ms > 0 && self.end_of(grant).is_some_and(|end| end <= now);
@@ -55,7 +55,7 @@ impl Zone {
 
 impl Model {
     /// After a change of leader a lock delay lasts at least as long as a lease would.
-    pub(super) fn grace_delays(&mut self, floor: Nanos) {
+    pub(super) fn extend_delays_by_grace(&mut self, floor: Nanos) {
         let lost = self.zones.iter_mut().flat_map(|zone| &mut zone.lost);
         lost.for_each(|one| one.until = one.until.max(floor));
     }

@@ -41,19 +41,19 @@ impl<'a> MachineChoices<'a> {
         })
     }
 
-    pub(super) fn ended(&self, of: TicketId) -> Option<&'a Answer> {
+    pub(super) fn end_of(&self, of: TicketId) -> Option<&'a Answer> {
         self.all.iter().find_map(|event| match event {
             Event::Ended { ticket, answer } if *ticket == of => Some(answer),
             _ => None,
         })
     }
 
-    pub(super) fn ended_by_now(&self, of: TicketId) -> Option<&Answer> {
-        MachineChoices::new(&self.all[..self.by_now], self.after).ended(of)
+    pub(super) fn end_so_far(&self, of: TicketId) -> Option<&Answer> {
+        MachineChoices::new(&self.all[..self.by_now], self.after).end_of(of)
     }
 
     /// Whether a waiting claim got an offer before it was passed over, if it was.
-    pub(super) fn offered(&self, to: TicketId) -> bool {
+    pub(super) fn was_offered(&self, to: TicketId) -> bool {
         let first = self.all.iter().find_map(|event| match event {
             Event::Offered { ticket } if *ticket == to => Some(true),
             Event::PassedOver { ticket } if *ticket == to => Some(false),
@@ -63,8 +63,8 @@ impl<'a> MachineChoices<'a> {
     }
 
     /// The locks that a waiting claim was granted, or is offered.
-    pub(super) fn had(&self, of: TicketId) -> Option<&'a LockSet> {
-        if let Some(Answer::Granted(grant)) = self.ended(of) {
+    pub(super) fn locks_of(&self, of: TicketId) -> Option<&'a LockSet> {
+        if let Some(Answer::Granted(grant)) = self.end_of(of) {
             return Some(&grant.parts);
         }
         let mut all = self.after.tickets.iter();
@@ -73,7 +73,7 @@ impl<'a> MachineChoices<'a> {
     }
 
     /// Whether a wait ended with this grant.
-    pub(super) fn granted(&self, fence: Fence) -> bool {
+    pub(super) fn was_granted(&self, fence: Fence) -> bool {
         self.all.iter().any(|event| match event {
             Event::Ended { answer, .. } => Self::fence(Some(answer)) == fence,
             _ => false,

@@ -1,7 +1,7 @@
 //! What is written on locks. It stays, whichever client holds them.
 
 use super::Zone;
-use super::claims::one_of;
+use super::claims::reported_or_first;
 use super::machine_choices::MachineChoices;
 use bytes::Bytes;
 use tenure_core::base::ids::{Fence, Version};
@@ -14,7 +14,7 @@ use tenure_core::protocol::tags::Tags;
 use tenure_core::query::MetadataView;
 
 /// The space that each lock with a value takes in the zone's quota, besides the content.
-const CARD_BYTES: usize = 128;
+const METADATA_OVERHEAD_BYTES: usize = 128;
 
 /// The state of a lock on which nothing was ever written.
 pub(super) const BLANK: MetadataView = MetadataView {
@@ -34,62 +34,62 @@ impl Zone {
         told: Option<&Answer>,
     ) -> Answer {
         let key = &write.key;
-        let before = self.card(key).unwrap_or(BLANK);
+        let before = self.metadata(key).unwrap_or(BLANK);
         let now = before.version;
         let mut reasons = Vec::new();
-        if write.fence.is_some_and(|fence| !self.holds(fence, key)) {
+        if write.fence.is_some_and(|fence| !self.is_holder(fence, key)) {
             reasons.push(Answer::Refused(Refusal::NotHeld));
         }
         if write.expect.is_some_and(|expected| expected != now) {
             reasons.push(Answer::Refused(Refusal::VersionMoved { now }));
         }
-        let after = written_over(before, write);
-        if !self.has_room_for(key, &after, limits) {
+        let after = apply_write(before, write);
+        if !self.has_quota_for(key, &after, limits) {
             let what = Table::Cards;
             reasons.push(Answer::Refused(Refusal::Quota { what }));
         }
-        if let Some(answer) = one_of(&reasons, told) {
+        if let Some(answer) = reported_or_first(&reasons, told) {
             return answer;
         }
-        let version = if is_written(&after) {
+        let version = if has_metadata(&after) {
             MachineChoices::version(told)
         } else {
             BLANK.version
         };
-        self.put(key, MetadataView { version, ..after });
+        self.set_metadata(key, MetadataView { version, ..after });
         Answer::Written { version }
     }
 
-    pub(super) fn has_room_for(&self, key: &Key, card: &MetadataView, limits: &Limits) -> bool {
+    pub(super) fn has_quota_for(&self, key: &Key, card: &MetadataView, limits: &Limits) -> bool {
         let others = self.cards.iter().filter(|(of, _)| of != key);
-        let others: usize = others.map(|(of, card)| room_of(of, card)).sum();
-        others + room_of(key, card) <= limits.cards
+        let others: usize = others.map(|(of, card)| metadata_bytes(of, card)).sum();
+        others + metadata_bytes(key, card) <= limits.cards
     }
 
     /// Replaces what is written on a lock.
-    pub(super) fn put(&mut self, key: &Key, card: MetadataView) {
+    pub(super) fn set_metadata(&mut self, key: &Key, card: MetadataView) {
         self.cards.retain(|(of, _)| of != key);
         if card != BLANK {
             self.cards.push((key.clone(), card));
         }
     }
 
-    pub(super) fn card(&self, key: &Key) -> Option<MetadataView> {
+    pub(super) fn metadata(&self, key: &Key) -> Option<MetadataView> {
         let mut all = self.cards.iter();
         let found = all.find(|(of, _)| of == key);
         found.map(|(_, card)| card.clone())
     }
 
     /// The refusal by the taints of a lock, if they keep this claim out.
-    pub(super) fn keeps_out(&self, claim: &Acquire, part: &Part) -> Option<Refusal> {
-        let taints = self.card(&part.key)?.taints;
+    pub(super) fn taint_refusal(&self, claim: &Acquire, part: &Part) -> Option<Refusal> {
+        let taints = self.metadata(&part.key)?.taints;
         let known = claim.tolerates.pairs();
         let mut each = taints.pairs().into_iter();
         let tolerated = each.all(|taint| known.contains(&taint));
         (!tolerated).then_some(Refusal::Tainted { taints })
     }
 
-    fn holds(&self, fence: Fence, key: &Key) -> bool {
+    fn is_holder(&self, fence: Fence, key: &Key) -> bool {
         let mut all = self.grants.iter();
         all.any(|grant| grant.fence == fence && grant.parts.of(key).is_some())
     }
@@ -97,7 +97,7 @@ impl Zone {
 
 /// The state after a write. Fields that the write leaves out stay as they are, with the fence of
 /// their writer.
-fn written_over(before: MetadataView, write: &Write) -> MetadataView {
+fn apply_write(before: MetadataView, write: &Write) -> MetadataView {
     let (value, fence) = match &write.value {
         None => (before.value, before.fence),
         Some(value) if value.is_empty() => (BLANK.value, BLANK.fence),
@@ -114,14 +114,14 @@ fn written_over(before: MetadataView, write: &Write) -> MetadataView {
 }
 
 /// Whether anything is written. A gate alone does not count.
-fn is_written(card: &MetadataView) -> bool {
+fn has_metadata(card: &MetadataView) -> bool {
     !(card.value.is_empty() && card.labels.is_empty() && card.taints.is_empty())
 }
 
-fn room_of(key: &Key, card: &MetadataView) -> usize {
-    if !is_written(card) && card.gate == BLANK.gate {
+fn metadata_bytes(key: &Key, card: &MetadataView) -> usize {
+    if !has_metadata(card) && card.gate == BLANK.gate {
         return 0;
     }
     let tags = card.labels.as_bytes().len() + card.taints.as_bytes().len();
-    CARD_BYTES + key.as_bytes().len() + card.value.len() + tags
+    METADATA_OVERHEAD_BYTES + key.as_bytes().len() + card.value.len() + tags
 }

@@ -1,7 +1,7 @@
 //! Gates, for storages that can't remember the highest fence that they have seen.
 
 use super::Zone;
-use super::claims::one_of;
+use super::claims::reported_or_first;
 use super::metadata::BLANK;
 use tenure_core::base::ids::Fence;
 use tenure_core::machine::Limits;
@@ -11,14 +11,14 @@ use tenure_core::query::MetadataView;
 
 impl Zone {
     /// Raises the gate to this fence, and refuses lower ones. `None` removes the gate.
-    pub(super) fn pass(
+    pub(super) fn pass_gate(
         &mut self,
         key: &Key,
         fence: Option<Fence>,
         limits: &Limits,
         told: Option<&Answer>,
     ) -> Answer {
-        let before = self.card(key).unwrap_or(BLANK);
+        let before = self.metadata(key).unwrap_or(BLANK);
         let mut reasons = Vec::new();
         if fence.is_some_and(|fence| fence == BLANK.gate || fence > self.highest) {
             reasons.push(Answer::Refused(Refusal::NotHeld));
@@ -29,14 +29,14 @@ impl Zone {
         }
         let gate = fence.unwrap_or(BLANK.gate);
         let after = MetadataView { gate, ..before };
-        if !self.has_room_for(key, &after, limits) {
+        if !self.has_quota_for(key, &after, limits) {
             let what = Table::Cards;
             reasons.push(Answer::Refused(Refusal::Quota { what }));
         }
-        if let Some(answer) = one_of(&reasons, told) {
+        if let Some(answer) = reported_or_first(&reasons, told) {
             return answer;
         }
-        self.put(key, after);
+        self.set_metadata(key, after);
         Answer::Passed { gate }
     }
 }

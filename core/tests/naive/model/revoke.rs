@@ -28,7 +28,7 @@ impl Zone {
         let Some(believed) = believed else {
             return Answer::Refused(Refusal::NotLeased);
         };
-        if let Some(refusal) = self.note_taken(grant, limits) {
+        if let Some(refusal) = self.record_taken(grant, limits) {
             return Answer::Refused(refusal);
         }
         let end = believed.max(now + after_ms * MS);
@@ -67,7 +67,7 @@ impl Zone {
 
     /// Records a taken grant for its session, which learns of it only with a keep-alive. A session
     /// is told of a limited number, and of each once.
-    pub(super) fn note_taken(&mut self, grant: &Grant, limits: &Limits) -> Option<Refusal> {
+    pub(super) fn record_taken(&mut self, grant: &Grant, limits: &Limits) -> Option<Refusal> {
         let mut all = self.sessions.iter_mut();
         let session = all.find(|one| Some(one.id) == grant.session)?;
         if session.taken.contains(&grant.fence) {
@@ -89,7 +89,7 @@ impl Zone {
     }
 
     /// The taken grants, as reported to their session. Those that have ended have no time left.
-    pub(super) fn tell_taken(&self, fences: &[Fence], now: Nanos) -> Vec<TakenGrant> {
+    pub(super) fn taken_reports(&self, fences: &[Fence], now: Nanos) -> Vec<TakenGrant> {
         let left = |fence: Fence| {
             let mut all = self.grants.iter();
             all.find(|grant| grant.fence == fence)?.left_ms(now)

@@ -1,6 +1,6 @@
 //! Transfer of a lock to a waiting client that the holder chose.
 
-use super::claims::{one_of, permits};
+use super::claims::{permits, reported_or_first};
 use super::machine_choices::MachineChoices;
 use super::{Grant, Nanos, Ticket, Zone};
 use tenure_core::base::ids::TicketId;
@@ -33,34 +33,34 @@ impl Zone {
         if grant.revoked.is_some() {
             reasons.push(Answer::Refused(Refusal::Revoked));
         }
-        if self.is_converted(grant.fence) {
+        if self.has_waiting_conversion(grant.fence) {
             reasons.push(Answer::Refused(Refusal::Converting));
         }
-        let heir = self.heir(&grant, to).cloned();
+        let heir = self.transfer_target(&grant, to).cloned();
         let gets = match &heir {
             None => Err(vec![Answer::Refused(Refusal::NoSuchTicket)]),
-            Some(heir) => self.inherits(heir, &grant, now, seen, told),
+            Some(heir) => self.transferable_locks(heir, &grant, now, seen, told),
         };
         reasons.extend(gets.clone().err().into_iter().flatten());
-        if let Some(answer) = one_of(&reasons, told) {
+        if let Some(answer) = reported_or_first(&reasons, told) {
             return answer;
         }
         let (heir, parts) = heir.zip(gets.ok()).expect("else there is a reason");
         let fence = grant.fence;
-        self.take_grant(fence, now);
-        if self.is_asked(&heir) {
+        self.remove_grant(fence, now);
+        if self.needs_offer(&heir) {
             self.offer(to, parts, now);
             said.push(Event::Offered { ticket: to });
         } else {
             let heir = self.as_served(heir, parts);
-            let next = self.grant(&heir, now, MachineChoices::fence(seen.ended(to)));
+            let next = self.grant(&heir, now, MachineChoices::fence(seen.end_of(to)));
             self.end_ticket(to, Answer::Granted(next), now, said);
         }
         Answer::Transferred { fence, to }
     }
 
     /// The claim that waits for one of the locks, and is not offered any of them yet.
-    fn heir(&self, grant: &Grant, to: TicketId) -> Option<&Ticket> {
+    fn transfer_target(&self, grant: &Grant, to: TicketId) -> Option<&Ticket> {
         let mut all = self.tickets.iter();
         let ticket = all.find(|ticket| ticket.id == to)?;
         let mut parts = ticket.parts.iter();
@@ -70,7 +70,7 @@ impl Zone {
 
     /// Whether the chosen claim can get its locks. It goes ahead of the queues for the locks of the
     /// grant, but must be the next for all others. If any lock is enough, it gets one of the grant.
-    fn inherits(
+    fn transferable_locks(
         &self,
         heir: &Ticket,
         grant: &Grant,
@@ -95,12 +95,13 @@ impl Zone {
             if own.iter().any(|(key, _)| *key == part.key) {
                 return false;
             }
-            let next = is_given(part) || (heir.any.is_none() && self.is_in_front(heir, &part.key));
-            next && (self.fits_beside(part, ends) || takes_over(part))
+            let next =
+                is_given(part) || (heir.any.is_none() && self.is_first_in_queue(heir, &part.key));
+            next && (self.is_compatible(part, ends) || takes_over(part))
         };
-        heir.choose(is_free, seen.had(heir.id)).ok_or_else(|| {
+        heir.choose(is_free, seen.locks_of(heir.id)).ok_or_else(|| {
             vec![Answer::Refused(
-                self.held_but(heir, ends, is_free, now, told),
+                self.held_refusal_except(heir, ends, is_free, now, told),
             )]
         })
     }

@@ -4,7 +4,7 @@
 use super::{Nanos, RememberedRequest, RequestOutcome, RetryName, Ticket, Zone, dedup, nanos};
 use tenure_core::base::ids::{Fence, SessionId, TicketId};
 use tenure_core::base::level::Level;
-use tenure_core::base::limits::{ANSWERED_MAX, POSITION_KEPT};
+use tenure_core::base::limits::{ANSWERED_MAX, POSITION_RETENTION};
 use tenure_core::protocol::answer::{Answer, Refusal};
 use tenure_core::protocol::command::{
     Acquire, Command, CommandId, Lifetime, Operation, RetryIdentity,
@@ -14,7 +14,7 @@ use tenure_core::protocol::lock_set::LockSet;
 impl Ticket {
     /// Whether it matters which servers have the client. A session needs a connection only to learn
     /// of a static lock.
-    pub(super) fn has_callers(&self) -> bool {
+    pub(super) fn tracks_presence(&self) -> bool {
         let is_static = self.life == Lifetime::Static && self.converts.is_none();
         self.session.is_none() || is_static
     }
@@ -22,25 +22,25 @@ impl Ticket {
 
 impl Zone {
     /// Records the request that was granted at once, if its client can ask again.
-    pub(super) fn is_told(&mut self, command: &Command, fence: Fence) {
+    pub(super) fn record_immediate_delivery(&mut self, command: &Command, fence: Fence) {
         if let Operation::Acquire(claim) = &command.operation
             && command.client != RetryIdentity::None
         {
-            self.note_told(claim.life, fence, vec![command.command_id]);
+            self.record_delivery(claim.life, fence, vec![command.command_id]);
         }
     }
 
     /// Records the servers that have the client of a claim which waited, if it can ask again. Each
     /// of them answers all its requests for the claim together, so they count as its request 0.
-    pub(super) fn is_told_at_last(&mut self, ticket: &Ticket, fence: Fence) {
+    pub(super) fn record_queued_delivery(&mut self, ticket: &Ticket, fence: Fence) {
         if ticket.converts.is_none() && ticket.callers.keyed {
-            let mut servers = self.servers_with(&ticket.callers);
+            let mut servers = self.present_servers(&ticket.callers);
             servers.iter_mut().for_each(|command_id| command_id.seq = 0);
-            self.note_told(ticket.life, fence, servers);
+            self.record_delivery(ticket.life, fence, servers);
         }
     }
 
-    fn note_told(&mut self, life: Lifetime, fence: Fence, requests: Vec<CommandId>) {
+    fn record_delivery(&mut self, life: Lifetime, fence: Fence, requests: Vec<CommandId>) {
         if life == Lifetime::Static && self.level >= Level::IN_TIME && !requests.is_empty() {
             self.told.push((fence, requests));
         }
@@ -48,15 +48,15 @@ impl Zone {
 
     /// Whether a claim is offered its locks before it gets them. A session is asked only for a
     /// static lock, which outlives it, and only if a server has its client.
-    pub(super) fn is_asked(&mut self, ticket: &Ticket) -> bool {
-        let is_static = self.level >= Level::IN_TIME && ticket.has_callers();
+    pub(super) fn needs_offer(&mut self, ticket: &Ticket) -> bool {
+        let is_static = self.level >= Level::IN_TIME && ticket.tracks_presence();
         ticket.session.is_none() || is_static && self.has_client(ticket.id)
     }
 
     /// The claim as it is granted to a session that was not asked. Without a client, a static lock
     /// lives with the session.
     pub(super) fn as_served(&self, ticket: Ticket, parts: LockSet) -> Ticket {
-        let life = match self.level >= Level::IN_TIME && ticket.has_callers() {
+        let life = match self.level >= Level::IN_TIME && ticket.tracks_presence() {
             true => Lifetime::Session,
             false => ticket.life,
         };
@@ -69,7 +69,7 @@ impl Zone {
 
     /// Handles a server's report that no client got the answer to this request. The grant ends only
     /// if that is true of all requests that were answered with it.
-    pub(super) fn unheard(
+    pub(super) fn on_undelivered(
         &mut self,
         fence: Fence,
         session: Option<SessionId>,
@@ -94,7 +94,7 @@ impl Zone {
             self.told.retain(|(of, _)| *of != fence);
             (grant.life, grant.session) = (Lifetime::Session, session);
         } else {
-            grant.until = Some(now + nanos(POSITION_KEPT));
+            grant.until = Some(now + nanos(POSITION_RETENTION));
         }
         let grant = grant.clone();
         Answer::Renewed {
@@ -107,7 +107,7 @@ impl Zone {
     }
 
     /// The remembered result of this request.
-    pub(super) fn known(&self, command: &Command) -> Option<&RememberedRequest> {
+    pub(super) fn remembered_request(&self, command: &Command) -> Option<&RememberedRequest> {
         let (kept, name) = match command.client {
             RetryIdentity::None => return None,
             RetryIdentity::Key(id) => (&self.keyed, RetryName::Key(id)),
@@ -116,12 +116,12 @@ impl Zone {
             }
         };
         let known = kept.iter().find(|kept| kept.name == name);
-        known.filter(|kept| dedup::is_same(&kept.operation, &command.operation))
+        known.filter(|kept| dedup::is_retry_of(&kept.operation, &command.operation))
     }
 
     /// The waiting claim that this request retries.
-    pub(super) fn waits_as(&self, command: &Command) -> Option<TicketId> {
-        match self.known(command)?.what {
+    pub(super) fn retried_ticket(&self, command: &Command) -> Option<TicketId> {
+        match self.remembered_request(command)?.what {
             RequestOutcome::Waits(ticket) => Some(ticket),
             RequestOutcome::Said(_) | RequestOutcome::Holds(_) => None,
         }
@@ -129,8 +129,10 @@ impl Zone {
 
     /// Records that a request which asks again is answered with a static grant. The grant then lasts
     /// as long as requested.
-    pub(super) fn hear_of_grant(&mut self, command: &Command) {
-        let Some(RequestOutcome::Holds(fence)) = self.known(command).map(|kept| &kept.what) else {
+    pub(super) fn record_redelivery(&mut self, command: &Command) {
+        let Some(RequestOutcome::Holds(fence)) =
+            self.remembered_request(command).map(|kept| &kept.what)
+        else {
             return;
         };
         let fence = *fence;

@@ -16,7 +16,7 @@ impl Model {
         };
         for zone in &self.zones {
             for key in &known.keys {
-                seen.locks.push((zone.id, zone.lock(key, self.now)));
+                seen.locks.push((zone.id, zone.lock_view(key, self.now)));
             }
             for (_, id) in known.tickets.iter().filter(|(of, _)| *of == zone.id) {
                 if let Some(view) = zone.ticket_view(*id) {
@@ -38,14 +38,14 @@ impl Model {
     }
 
     /// The next deadline.
-    pub(crate) fn next_end(&self) -> Option<Nanos> {
+    pub(crate) fn next_deadline(&self) -> Option<Nanos> {
         let zones = self.zones.iter();
-        zones.flat_map(Zone::ends).min()
+        zones.flat_map(Zone::deadlines).min()
     }
 
     /// All deadlines, the next one first.
-    pub(crate) fn ends(&self) -> Vec<Nanos> {
-        let mut all: Vec<Nanos> = self.zones.iter().flat_map(Zone::ends).collect();
+    pub(crate) fn deadlines(&self) -> Vec<Nanos> {
+        let mut all: Vec<Nanos> = self.zones.iter().flat_map(Zone::deadlines).collect();
         all.sort_unstable();
         all.dedup();
         all
@@ -53,7 +53,7 @@ impl Model {
 }
 
 impl Zone {
-    fn ends(&self) -> impl Iterator<Item = Nanos> {
+    fn deadlines(&self) -> impl Iterator<Item = Nanos> {
         let grants = self.grants.iter().filter_map(|grant| grant.until);
         let tickets = self.tickets.iter().map(|ticket| ticket.until);
         let sessions = self.sessions.iter().map(|session| session.until);
@@ -66,25 +66,27 @@ impl Zone {
             .chain(delays)
     }
 
-    fn lock(&self, key: &Key, now: Nanos) -> LockView {
+    fn lock_view(&self, key: &Key, now: Nanos) -> LockView {
         let here = self.grants.iter().filter(|g| g.parts.of(key).is_some());
-        let waits = self.in_order().into_iter();
+        let waits = self.tickets_in_order().into_iter();
         let waits = waits.filter(|t| t.parts.of(key).is_some());
-        let waiters: Vec<WaiterView> = waits.map(|t| self.waiter(t, key, now)).collect();
-        let delays = self.delays(now).into_iter();
+        let waiters: Vec<WaiterView> = waits.map(|t| self.waiter_view(t, key, now)).collect();
+        let delays = self.delay_blockers(now).into_iter();
         let delays = delays.filter(|(of, _)| of == key);
         LockView {
             key: key.clone(),
-            holders: here.map(|grant| self.holder(grant, key, now)).collect(),
+            holders: here
+                .map(|grant| self.holder_view(grant, key, now))
+                .collect(),
             waiting: waiters.len() as u64,
             waiters,
             delays: delays.map(|(_, one)| one).collect(),
-            card: self.card(key),
+            card: self.metadata(key),
         }
     }
 
-    fn holder(&self, grant: &Grant, key: &Key, now: Nanos) -> HolderView {
-        let told = self.tell(grant, now, false);
+    fn holder_view(&self, grant: &Grant, key: &Key, now: Nanos) -> HolderView {
+        let told = self.grant_answer(grant, now, false);
         HolderView {
             holder: grant.holder.clone(),
             mode: told.parts.of(key).expect("it is one of its keys").mode,
@@ -94,11 +96,11 @@ impl Zone {
             remaining_ms: told.remaining_ms,
             revoked_ms: grant.left_ms(now),
             entered: grant.entered,
-            others: others(&grant.parts, key),
+            others: other_keys(&grant.parts, key),
         }
     }
 
-    fn waiter(&self, ticket: &Ticket, key: &Key, now: Nanos) -> WaiterView {
+    fn waiter_view(&self, ticket: &Ticket, key: &Key, now: Nanos) -> WaiterView {
         let parts = self.with_capacities(&ticket.parts);
         WaiterView {
             holder: ticket.holder.clone(),
@@ -122,7 +124,7 @@ impl Zone {
 }
 
 /// The other keys of a claim.
-fn others(parts: &LockSet, key: &Key) -> Vec<Key> {
+fn other_keys(parts: &LockSet, key: &Key) -> Vec<Key> {
     let keys = parts.iter().map(|part| part.key.clone());
     keys.filter(|other| other != key).collect()
 }

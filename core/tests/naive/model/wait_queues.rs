@@ -1,6 +1,6 @@
 //! The wait queues: their order, and which claim is next.
 
-use super::claims::{Usage, one_of};
+use super::claims::{Usage, reported_or_first};
 use super::machine_choices::MachineChoices;
 use super::{Nanos, Ticket, Zone, nanos};
 use tenure_core::base::ids::TicketId;
@@ -22,8 +22,8 @@ impl Zone {
         said: &mut Vec<Event>,
     ) {
         self.late = false;
-        self.end_cycles((now, limits), seen, said);
-        self.end_changes_of_nothing(now, said);
+        self.refuse_deadlocked((now, limits), seen, said);
+        self.end_orphaned_conversions(now, said);
         while self.serve_one(true, now, limits, seen, said)
             || self.serve_one(false, now, limits, seen, said)
         {}
@@ -44,14 +44,14 @@ impl Zone {
         let waiting: Vec<Ticket> = waiting.cloned().collect();
         for ticket in waiting {
             let id = ticket.id;
-            let told = seen.ended(id);
-            let in_vain = self.waits_for_more_than_there_is(&ticket, seen.ended_by_now(id));
-            let in_vain = in_vain.or_else(|| self.waits_for_those_behind(&ticket, told));
+            let told = seen.end_of(id);
+            let in_vain = self.over_capacity_refusal(&ticket, seen.end_so_far(id));
+            let in_vain = in_vain.or_else(|| self.permit_deadlock(&ticket, told));
             let answer = if let Some(refusal) = in_vain {
-                self.turned_away(Some(refusal), told)
+                self.unservable_refusal(Some(refusal), told)
             } else if ticket.reentrant
-                && self.is_its_turn(&ticket)
-                && let Some(answer) = self.enter(&ticket, now, limits, told)
+                && self.is_first_in_all_queues(&ticket)
+                && let Some(answer) = self.reenter(&ticket, now, limits, told)
             {
                 // A re-entrant claim may be overtaken by another claim of its session, which it
                 // then does not match. Its refusal may come with the next entry.
@@ -60,18 +60,20 @@ impl Zone {
                     continue;
                 }
                 answer
-            } else if let Some(parts) = self.can_have(&ticket, seen.had(id)) {
-                if follows && ticket.any.is_some() && seen.had(id).is_some_and(|had| *had != parts)
+            } else if let Some(parts) = self.grantable_locks(&ticket, seen.locks_of(id)) {
+                if follows
+                    && ticket.any.is_some()
+                    && seen.locks_of(id).is_some_and(|had| *had != parts)
                 {
                     continue;
                 }
                 if self.access == Access::Frozen {
-                    let answer = self.turned_away(None, told);
+                    let answer = self.unservable_refusal(None, told);
                     self.end_ticket(id, answer, now, said);
                     return true;
                 }
-                if self.is_asked(&ticket) {
-                    if !self.client_is_there(&ticket, (now, limits), seen, said) {
+                if self.needs_offer(&ticket) {
+                    if !self.keep_turn_if_present(&ticket, (now, limits), seen, said) {
                         return true;
                     }
                     self.offer(id, parts, now);
@@ -91,21 +93,17 @@ impl Zone {
 
     /// The refusal of a claim that is next and gets nothing: it could never be served, or the zone
     /// is frozen.
-    fn turned_away(&self, in_vain: Option<Refusal>, told: Option<&Answer>) -> Answer {
+    fn unservable_refusal(&self, in_vain: Option<Refusal>, told: Option<&Answer>) -> Answer {
         let frozen = (self.access == Access::Frozen).then_some(Refusal::ZoneClosed);
         let reasons = in_vain.into_iter().chain(frozen).map(Answer::Refused);
-        one_of(&reasons.collect::<Vec<_>>(), told).expect("a reason")
+        reported_or_first(&reasons.collect::<Vec<_>>(), told).expect("a reason")
     }
 
     /// The refusal of a claim for more permits than the lock has. As the first in the queue of that
     /// lock it would block the queue for ever. It may be refused earlier, when it is the first in
     /// another queue.
-    fn waits_for_more_than_there_is(
-        &self,
-        ticket: &Ticket,
-        told: Option<&Answer>,
-    ) -> Option<Refusal> {
-        let in_front = |key: &Key| self.is_in_front(ticket, key);
+    fn over_capacity_refusal(&self, ticket: &Ticket, told: Option<&Answer>) -> Option<Refusal> {
+        let in_front = |key: &Key| self.is_first_in_queue(ticket, key);
         let may = ticket.parts.iter().any(|part| in_front(&part.key));
         ticket.parts.iter().find_map(|part| {
             let Usage::ByPermits(capacity) = self.usage(&part.key) else {
@@ -138,33 +136,35 @@ impl Zone {
     }
 
     /// Whether no claim is ahead of this one for any of its locks.
-    fn is_its_turn(&self, ticket: &Ticket) -> bool {
+    fn is_first_in_all_queues(&self, ticket: &Ticket) -> bool {
         let mut keys = ticket.parts.iter().map(|part| &part.key);
-        keys.all(|key| self.is_in_front(ticket, key))
+        keys.all(|key| self.is_first_in_queue(ticket, key))
     }
 
     /// Whether no claim is ahead of this one for this lock. An offered lock counts as held.
-    pub(super) fn is_in_front(&self, ticket: &Ticket, key: &Key) -> bool {
-        self.before(ticket, key).iter().all(|one| one.offered)
+    pub(super) fn is_first_in_queue(&self, ticket: &Ticket, key: &Key) -> bool {
+        self.tickets_ahead(ticket, key)
+            .iter()
+            .all(|one| one.offered)
     }
 
     /// The claims ahead of a ticket in the queue of a lock. The ticket need not be queued yet.
-    fn before(&self, ticket: &Ticket, key: &Key) -> Vec<&Ticket> {
-        let mut line = self.in_order();
-        line.retain(|one| one.parts.of(key).is_some() && one.turn() < ticket.turn());
+    fn tickets_ahead(&self, ticket: &Ticket, key: &Key) -> Vec<&Ticket> {
+        let mut line = self.tickets_in_order();
+        line.retain(|one| one.parts.of(key).is_some() && one.queue_key() < ticket.queue_key());
         line
     }
 
     /// The waiting claims of a lock without an offer.
-    pub(super) fn line(&self, key: &Key) -> Vec<&Ticket> {
-        let mut line = self.in_order();
+    pub(super) fn wait_queue(&self, key: &Key) -> Vec<&Ticket> {
+        let mut line = self.tickets_in_order();
         line.retain(|ticket| !ticket.offered && ticket.parts.of(key).is_some());
         line
     }
 
-    pub(super) fn in_order(&self) -> Vec<&Ticket> {
+    pub(super) fn tickets_in_order(&self) -> Vec<&Ticket> {
         let mut all: Vec<&Ticket> = self.tickets.iter().collect();
-        all.sort_by_key(|ticket| ticket.turn());
+        all.sort_by_key(|ticket| ticket.queue_key());
         all
     }
 
@@ -172,7 +172,7 @@ impl Zone {
     /// lock is enough.
     pub(super) fn position(&self, ticket: &Ticket) -> u64 {
         let keys = ticket.parts.iter().map(|part| &part.key);
-        let before = keys.map(|key| self.before(ticket, key).len() as u64);
+        let before = keys.map(|key| self.tickets_ahead(ticket, key).len() as u64);
         let before = match ticket.any {
             None => before.sum(),
             Some(_) => before.min().unwrap_or(0),
@@ -185,7 +185,7 @@ impl Ticket {
     /// The sort key of the queue: first claims with an offer, then conversions, then the others,
     /// and last those whose clients are gone, each in order of arrival. Each level of priority
     /// counts as a minute.
-    pub(super) fn turn(&self) -> (u8, i128, TicketId) {
+    pub(super) fn queue_key(&self) -> (u8, i128, TicketId) {
         let kind = match (self.offered, self.converts) {
             // An earlier offer must be answered earlier.
             (true, _) => return (0, self.until.into(), self.id),

@@ -7,7 +7,7 @@ use super::{MS, Model, Nanos, Ticket, Zone, nanos};
 use core::mem::take;
 use tenure_core::base::ids::{Boot, NodeId, TicketId};
 use tenure_core::base::level::Level;
-use tenure_core::base::limits::{ANSWER_MS, OFFER_MS, POSITION_KEPT};
+use tenure_core::base::limits::{ANSWER_MS, OFFER_MS, POSITION_RETENTION};
 use tenure_core::machine::Limits;
 use tenure_core::protocol::answer::{Answer, Event, Refusal};
 use tenure_core::protocol::command::{Command, CommandId, RetryIdentity};
@@ -39,7 +39,7 @@ pub(super) struct Server {
 }
 
 impl ClientPresence {
-    pub(super) fn of(command: &Command) -> Self {
+    pub(super) fn from_command(command: &Command) -> Self {
         Self {
             servers: vec![command.command_id],
             keyed: command.client != RetryIdentity::None,
@@ -51,14 +51,14 @@ impl ClientPresence {
     }
 
     /// Whether this server has the client.
-    pub(super) fn are_at(&self, node: NodeId) -> bool {
+    pub(super) fn is_at(&self, node: NodeId) -> bool {
         self.servers
             .iter()
             .any(|command_id| command_id.node == node)
     }
 
     /// Records a request. An earlier one that arrives late changes nothing.
-    fn ask(&mut self, command_id: CommandId) {
+    fn record_request(&mut self, command_id: CommandId) {
         let here = self
             .servers
             .iter_mut()
@@ -72,7 +72,7 @@ impl ClientPresence {
 
 impl Model {
     /// Records that a server runs, since it sent this command.
-    pub(super) fn hear_server(&mut self, command_id: CommandId) {
+    pub(super) fn record_server_running(&mut self, command_id: CommandId) {
         for zone in &mut self.zones {
             match zone
                 .servers
@@ -105,7 +105,7 @@ impl Model {
     }
 
     /// Copies the state of the servers to all zones.
-    pub(super) fn servers_are_those_of(&mut self, nth: usize) {
+    pub(super) fn copy_servers_from(&mut self, nth: usize) {
         let servers = self.zones[nth].servers.clone();
         for zone in &mut self.zones {
             zone.servers.clone_from(&servers);
@@ -121,14 +121,14 @@ impl Zone {
         let has_client = callers.returns || !callers.servers.is_empty();
         match ticket.converts {
             _ if self.level < Level::IN_TIME => now + OFFER_MS * MS,
-            Some(_) if has_client => ticket.waits_until.min(now + nanos(POSITION_KEPT)),
+            Some(_) if has_client => ticket.waits_until.min(now + nanos(POSITION_RETENTION)),
             None if !callers.returns => now + ANSWER_MS * MS,
             Some(_) | None => now + OFFER_MS * MS,
         }
     }
 
     /// Ends offers that no server has answered.
-    pub(super) fn end_offers(&mut self, now: Nanos, limits: &Limits, said: &mut Vec<Event>) {
+    pub(super) fn expire_offers(&mut self, now: Nanos, limits: &Limits, said: &mut Vec<Event>) {
         if self.level < Level::IN_TIME {
             return;
         }
@@ -157,7 +157,7 @@ impl Zone {
         let has_none = !self.has_client(id);
         let mut all = self.tickets.iter();
         if has_none && all.any(|one| one.id == id && one.session.is_some()) {
-            return self.stand_again(id, now, limits);
+            return self.requeue(id, now, limits);
         }
         let mut all = self.tickets.iter_mut();
         let ticket = all.find(|one| one.id == id).expect("it waits");
@@ -168,7 +168,7 @@ impl Zone {
         ticket.callers.are_away = true;
         ticket.until = ticket.waits_until;
         if has_none {
-            ticket.until = ticket.until.min(now + nanos(POSITION_KEPT));
+            ticket.until = ticket.until.min(now + nanos(POSITION_RETENTION));
         }
         said.push(Event::PassedOver { ticket: id });
     }
@@ -178,7 +178,7 @@ impl Zone {
     pub(super) fn has_client(&mut self, id: TicketId) -> bool {
         let mut all = self.tickets.iter();
         let ticket = all.find(|one| one.id == id).expect("it waits");
-        let servers = self.servers_with(&ticket.callers);
+        let servers = self.present_servers(&ticket.callers);
         let mut all = self.tickets.iter_mut();
         let ticket = all.find(|one| one.id == id).expect("it waits");
         ticket.callers.servers = servers;
@@ -186,7 +186,7 @@ impl Zone {
     }
 
     /// The last requests of the servers that may still have the client.
-    pub(super) fn servers_with(&self, callers: &ClientPresence) -> Vec<CommandId> {
+    pub(super) fn present_servers(&self, callers: &ClientPresence) -> Vec<CommandId> {
         let restarted = |command_id: &CommandId| {
             let mut all = self.servers.iter();
             all.any(|one| one.node == command_id.node && one.boot > command_id.boot)
@@ -196,7 +196,7 @@ impl Zone {
     }
 
     /// Whether a claim whose turn has come can get an offer. If not, it is passed over, or ends.
-    pub(super) fn client_is_there(
+    pub(super) fn keep_turn_if_present(
         &mut self,
         ticket: &Ticket,
         (now, limits): (Nanos, &Limits),
@@ -213,14 +213,14 @@ impl Zone {
         }
         let is_there = has_client && {
             // It is not promised in which order the ends of one entry are handled.
-            let was_offered = seen.offered(ticket.id);
+            let was_offered = seen.was_offered(ticket.id);
             let answers = |command_id: &CommandId| {
                 let mut all = self.servers.iter();
                 let server = all.find(|one| one.node == command_id.node);
                 let silent = server.and_then(|server| server.silent);
                 silent.is_none_or(|since| since == now && was_offered)
             };
-            ticket.callers.returns || self.servers_with(&ticket.callers).iter().any(answers)
+            ticket.callers.returns || self.present_servers(&ticket.callers).iter().any(answers)
         };
         if !is_there {
             self.pass_over(ticket.id, now, limits, said);
@@ -229,7 +229,7 @@ impl Zone {
     }
 
     /// Records that a server took a request for this claim.
-    pub(super) fn client_asks(
+    pub(super) fn on_client_request(
         &mut self,
         id: TicketId,
         command_id: CommandId,
@@ -237,14 +237,14 @@ impl Zone {
         limits: &Limits,
     ) {
         let mut all = self.tickets.iter_mut();
-        if let Some(ticket) = all.find(|one| one.id == id && one.has_callers()) {
-            ticket.callers.ask(command_id);
-            self.client_is_back(id, command_id, now, limits);
+        if let Some(ticket) = all.find(|one| one.id == id && one.tracks_presence()) {
+            ticket.callers.record_request(command_id);
+            self.on_client_returned(id, command_id, now, limits);
         }
     }
 
     /// Records a server's report that it has the client of a claim.
-    pub(super) fn client_is_back(
+    pub(super) fn on_client_returned(
         &mut self,
         id: TicketId,
         by: CommandId,
@@ -263,20 +263,20 @@ impl Zone {
         {
             return;
         }
-        self.come_back(id, by.node, now, limits);
+        self.restore_position(id, by.node, now, limits);
     }
 
     /// Returns a claim that was passed over to its position, on the report of this server.
-    fn come_back(&mut self, id: TicketId, by: NodeId, now: Nanos, limits: &Limits) {
+    fn restore_position(&mut self, id: TicketId, by: NodeId, now: Nanos, limits: &Limits) {
         for server in self.servers.iter_mut().filter(|one| one.node == by) {
             server.silent = None;
         }
-        self.stand_again(id, now, limits);
+        self.requeue(id, now, limits);
     }
 
     /// Puts a claim back to its position after it was passed over, or offered in vain.
-    fn stand_again(&mut self, id: TicketId, now: Nanos, limits: &Limits) {
-        self.wait_for_others(id, limits);
+    fn requeue(&mut self, id: TicketId, now: Nanos, limits: &Limits) {
+        self.rejoin_other_queues(id, limits);
         let at = self.tickets.iter().position(|one| one.id == id);
         let mut ticket = self.tickets.remove(at.expect("it waits"));
         (ticket.callers.are_away, ticket.offered) = (false, false);
@@ -284,7 +284,7 @@ impl Zone {
         // Its session may have come to wait for clients that it would be ahead of. Then it goes to
         // the end, and is refused if the cycle remains.
         let is_cycle = |ticket: &Ticket| {
-            let cycle = self.cycle(ticket, limits, None);
+            let cycle = self.deadlock_refusal(ticket, limits, None);
             matches!(cycle, Some(Answer::Refused(Refusal::Deadlock { .. })))
         };
         if is_cycle(&ticket) {
@@ -295,7 +295,7 @@ impl Zone {
     }
 
     /// Refuses the claims that returned into a cycle.
-    pub(super) fn end_cycles(
+    pub(super) fn refuse_deadlocked(
         &mut self,
         (now, limits): (Nanos, &Limits),
         seen: &MachineChoices<'_>,
@@ -305,7 +305,7 @@ impl Zone {
             let ticket = self.tickets.remove(at);
             let (id, refusal) = (
                 ticket.id,
-                self.cycle(&ticket, limits, seen.ended(ticket.id)),
+                self.deadlock_refusal(&ticket, limits, seen.end_of(ticket.id)),
             );
             self.tickets.push(ticket);
             self.end_ticket(id, refusal.expect("it closes one"), now, said);
@@ -314,12 +314,14 @@ impl Zone {
 
     /// Lets a claim for any lock wait again for those whose queues it left, unless they are used in
     /// another way or there is no room.
-    fn wait_for_others(&mut self, id: TicketId, limits: &Limits) {
+    fn rejoin_other_queues(&mut self, id: TicketId, limits: &Limits) {
         let at = self.tickets.iter().position(|one| one.id == id);
         let at = at.expect("it waits");
         for part in take(&mut self.tickets[at].callers.others) {
             let one = LockSet::one(part.key.clone(), part.mode);
-            if self.other_kind(&part).is_some() || !self.no_room(&one, true, limits).is_empty() {
+            if self.usage_conflict(&part).is_some()
+                || !self.full_refusals(&one, true, limits).is_empty()
+            {
                 continue;
             }
             let ticket = &mut self.tickets[at];
@@ -330,7 +332,7 @@ impl Zone {
     }
 
     /// Records that a server lost the client of this request, and of all earlier ones.
-    pub(super) fn client_left(
+    pub(super) fn on_client_left(
         &mut self,
         id: TicketId,
         last: CommandId,
@@ -348,10 +350,10 @@ impl Zone {
         let later = |command_id: &CommandId| command_id.node != last.node || *command_id > last;
         callers.servers.retain(later);
         if returns && callers.are_away {
-            self.come_back(id, last.node, now, limits);
+            self.restore_position(id, last.node, now, limits);
         } else if !self.has_client(id) && !stays {
             match is_converted {
-                true => self.offer_ends_soon(id, now),
+                true => self.shorten_offer(id, now),
                 false => self.pass_over(id, now, limits, said),
             }
         }
@@ -359,13 +361,13 @@ impl Zone {
         let mut all = self.tickets.iter();
         let over = all.find(|one| one.id == id && !one.offered && one.until <= now);
         if let Some(ticket) = over.cloned() {
-            let answer = Answer::Refused(self.out_of_time(&ticket, now, seen));
+            let answer = Answer::Refused(self.timeout_refusal(&ticket, now, seen));
             self.end_ticket(id, answer, now, said);
         }
     }
 
     /// Shortens the offer to a conversion to the time that its client has to come back.
-    fn offer_ends_soon(&mut self, id: TicketId, now: Nanos) {
+    fn shorten_offer(&mut self, id: TicketId, now: Nanos) {
         let mut all = self.tickets.iter_mut();
         if let Some(ticket) = all.find(|one| one.id == id && one.offered) {
             ticket.until = ticket.until.min(now + OFFER_MS * MS);
@@ -373,19 +375,19 @@ impl Zone {
     }
 
     /// The answer to a server's report. Only the server gets it.
-    pub(super) fn tell_server(&self, id: TicketId, told: Option<&Answer>) -> Answer {
+    pub(super) fn answer_report(&self, id: TicketId, told: Option<&Answer>) -> Answer {
         match told {
             _ if self.tickets.iter().all(|one| one.id != id) => Answer::Cancelled { ticket: id },
             Some(Answer::Queued { position, .. }) => Answer::Queued {
                 ticket: id,
                 position: *position,
             },
-            _ => self.tell_ticket(id),
+            _ => self.ticket_answer(id),
         }
     }
 
-    pub(super) fn knows_callers(&self, id: TicketId) -> bool {
+    pub(super) fn tracks_presence_of(&self, id: TicketId) -> bool {
         let mut all = self.tickets.iter();
-        all.any(|one| one.id == id && one.has_callers())
+        all.any(|one| one.id == id && one.tracks_presence())
     }
 }

@@ -11,8 +11,8 @@ use proptest::prelude::*;
 const CROWD: usize = 30;
 
 /// Mostly nothing ends and no time passes.
-pub(super) fn crowd() -> impl Strategy<Value = Vec<Step>> {
-    let knot = prop_oneof![8 => knot(), 1 => enters_from_queue(), 1 => loses_permits()];
+pub(super) fn contention_steps() -> impl Strategy<Value = Vec<Step>> {
+    let knot = prop_oneof![8 => deadlock_steps(), 1 => queued_reentry_steps(), 1 => shrinking_capacity_steps()];
     let crowd = (option::of(knot), vec(step(Contention::Crowd), 0..CROWD));
     let some = crowd.prop_map(|(knot, rest)| {
         let come = batch((1..4).map(|name| open(name, false)).collect());
@@ -24,7 +24,7 @@ pub(super) fn crowd() -> impl Strategy<Value = Vec<Step>> {
 
 /// A client has a lock and waits for another one. Then another client requests both. It may be
 /// ahead of the first one in that queue, by a priority or by a conversion.
-fn knot() -> impl Strategy<Value = Vec<Step>> {
+fn deadlock_steps() -> impl Strategy<Value = Vec<Step>> {
     let locks = prop_oneof![Just((0u8, 1u8)), Just((1, 0)), Just((3, 0)), Just((1, 3))];
     let late = prop_oneof![2 => Just(Sender::Anonymous), 1 => (1u8..4).prop_map(session)];
     let shares = (0u8..NONE, 0u8..NONE);
@@ -55,7 +55,7 @@ fn knot() -> impl Strategy<Value = Vec<Step>> {
 
 /// A client with several threads waits twice for a lock. After its first grant, the second claim
 /// enters it, or is refused.
-fn enters_from_queue() -> impl Strategy<Value = Vec<Step>> {
+fn queued_reentry_steps() -> impl Strategy<Value = Vec<Step>> {
     let share = || prop_oneof![Just(EXCLUSIVE), Just(SHARED)];
     (share(), share()).prop_map(|(first, second)| {
         let mine = |share| match claim(session(0), vec![(0, share)], NONE) {
@@ -83,7 +83,7 @@ fn enters_from_queue() -> impl Strategy<Value = Vec<Step>> {
 
 /// Two holders of one permit wait for a second one. Then there are fewer permits, and each waits
 /// for the other.
-fn loses_permits() -> impl Strategy<Value = Vec<Step>> {
+fn shrinking_capacity_steps() -> impl Strategy<Value = Vec<Step>> {
     let more = |grant| RequestSpec::Convert {
         sender: Sender::Anonymous,
         grant,

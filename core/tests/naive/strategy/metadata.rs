@@ -19,7 +19,7 @@ pub(crate) struct WriteSpec {
     pub(crate) taints: Option<u8>,
 }
 
-pub(super) fn writing(mood: Contention) -> impl Strategy<Value = WriteSpec> {
+pub(super) fn write_spec(mood: Contention) -> impl Strategy<Value = WriteSpec> {
     // Taints are often removed again, since little else happens while they keep claims out.
     let taints = prop_oneof![8 => Just(None), 4 => Just(Some(0)), 1 => (1u8..5).prop_map(Some)];
     let what = (option::of(0u8..5), option::of(0u8..4), taints);

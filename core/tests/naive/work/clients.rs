@@ -71,7 +71,7 @@ impl Clients {
     }
 
     /// Updates what the clients know after an entry.
-    pub(super) fn hear(
+    pub(super) fn on_events(
         &mut self,
         input: &Input,
         events: &[Event],
@@ -99,7 +99,7 @@ impl Clients {
         let verify = |it: &Grant| query::verify(machine, ZONE, it.key(), it.fence, machine.stamp());
         self.grants.retain(|grant| verify(grant).held.is_some());
         self.waiting
-            .retain(|(ticket, _)| machine.ticket(ZONE, *ticket).is_some());
+            .retain(|(ticket, _)| machine.ticket_view(ZONE, *ticket).is_some());
         self.sessions
             .retain(|(session, _)| machine.has_session(ZONE, *session));
         self.items = items.iter().map(|it| (it.id, it.channel.clone())).collect();
@@ -112,7 +112,7 @@ impl Clients {
         let mark = command(ZONE, RetryIdentity::None, Operation::Cancel { ticket });
         let mut all = Vec::from_iter((!asks.is_empty()).then_some(mark));
         for ask in asks {
-            all.extend(self.command(ask.verb, &mut Dice::of(ask), machine));
+            all.extend(self.command(ask.verb, &mut Dice::from_request(ask), machine));
         }
         for command in &mut all {
             self.sent += 1;
@@ -128,16 +128,16 @@ impl Clients {
         let operation = match verb {
             Verb::Lock | Verb::Limited | Verb::Take => return Some(self.claim(verb, dice)),
             Verb::Again | Verb::Confirm | Verb::Left | Verb::Cancel => {
-                return self.about_ticket(verb, dice, machine);
+                return self.ticket_command(verb, dice, machine);
             }
             Verb::Convert | Verb::Transfer | Verb::Resize if self.pace != Pace::Wild => {
                 return None;
             }
             Verb::Release | Verb::Renew | Verb::Force | Verb::Done | Verb::Fail => {
-                self.about_grant(verb, dice)?
+                self.grant_operation(verb, dice)?
             }
-            Verb::Convert | Verb::Transfer => self.about_grant(verb, dice)?,
-            Verb::Open | Verb::Close | Verb::Kill => self.about_session(verb, dice)?,
+            Verb::Convert | Verb::Transfer => self.grant_operation(verb, dice)?,
+            Verb::Open | Verb::Close | Verb::Kill => self.session_operation(verb, dice)?,
             Verb::Push => self.push(dice),
             Verb::Retry | Verb::Drop => {
                 let (item, channel) = dice.among(&self.items)?;
@@ -148,7 +148,7 @@ impl Clients {
                 }
             }
             Verb::SetLimit | Verb::RemoveLimit | Verb::Taint | Verb::Resize | Verb::Access => {
-                of_operator(verb, dice, machine)
+                operator_operation(verb, dice, machine)
             }
         };
         let is_keyed = !matches!(verb, Verb::Access | Verb::Renew) && dice.one_in(4);
@@ -238,11 +238,11 @@ impl Clients {
     }
 
     /// A command of the client that waits, or of its server.
-    fn about_ticket(&self, verb: Verb, dice: &mut Dice, machine: &Machine) -> Option<Command> {
+    fn ticket_command(&self, verb: Verb, dice: &mut Dice, machine: &Machine) -> Option<Command> {
         let fits = |(ticket, first): &&(TicketId, Command)| match verb {
             Verb::Again => first.client != RetryIdentity::None,
             Verb::Confirm => {
-                let view = machine.ticket(ZONE, *ticket);
+                let view = machine.ticket_view(ZONE, *ticket);
                 view.is_some_and(|view| view.offered || view.passed_over)
             }
             _ => true,
@@ -265,7 +265,7 @@ impl Clients {
         })
     }
 
-    fn about_grant(&self, verb: Verb, dice: &mut Dice) -> Option<Operation> {
+    fn grant_operation(&self, verb: Verb, dice: &mut Dice) -> Option<Operation> {
         let needs_item = matches!(verb, Verb::Done | Verb::Fail) && !dice.one_in(10);
         let fits = |grant: &&Grant| !needs_item || !grant.key().queue().is_empty();
         let grant = dice.among(&Vec::from_iter(self.grants.iter().filter(fits)))?;
@@ -294,7 +294,7 @@ impl Clients {
         })
     }
 
-    fn about_session(&self, verb: Verb, dice: &mut Dice) -> Option<Operation> {
+    fn session_operation(&self, verb: Verb, dice: &mut Dice) -> Option<Operation> {
         if matches!(verb, Verb::Open) {
             return Some(Operation::OpenSession {
                 ttl_ms: dice.one_of([3000, 10_000, 30_000]),
@@ -314,7 +314,7 @@ impl Clients {
 /// A client with a key, which becomes the number of its command.
 const NEW_KEY: RetryIdentity = RetryIdentity::Key(RequestId::new(0));
 
-fn of_operator(verb: Verb, dice: &mut Dice, machine: &Machine) -> Operation {
+fn operator_operation(verb: Verb, dice: &mut Dice, machine: &Machine) -> Operation {
     let (name, group) = dice.one_of(LIMITS);
     match verb {
         Verb::SetLimit => Operation::SetLimit {
@@ -335,10 +335,10 @@ fn of_operator(verb: Verb, dice: &mut Dice, machine: &Machine) -> Operation {
             capacity: dice.one_of([1, 2, 3]),
         },
         _ => {
-            let closes = machine.shared().access(ZONE) == Access::Open && dice.one_in(10);
+            let closes = machine.shared_config().access(ZONE) == Access::Open && dice.one_in(10);
             let closed = dice.one_of([Access::Draining, Access::Frozen]);
             Operation::Configure(Configure {
-                expect: machine.shared().mark().change,
+                expect: machine.shared_config().version().change,
                 by: "olga".to_owned(),
                 change: Change::Access {
                     name: "default".to_owned(),

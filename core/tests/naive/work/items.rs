@@ -46,7 +46,7 @@ impl Items {
         }
     }
 
-    pub(super) fn take_met(&mut self) -> Vec<&'static str> {
+    pub(super) fn take_coverage(&mut self) -> Vec<&'static str> {
         core::mem::take(&mut self.met)
     }
 
@@ -63,7 +63,7 @@ impl Items {
     }
 
     /// The position of the item that a channel's worker has, or gets next.
-    fn first(&self, channel: &Key) -> Option<usize> {
+    fn first_in_channel(&self, channel: &Key) -> Option<usize> {
         self.all.iter().position(|Item { shown, .. }| {
             let is_aside = matches!(shown.state, ItemState::Delayed | ItemState::Failed);
             shown.channel == *channel && !is_aside
@@ -73,7 +73,8 @@ impl Items {
     /// The next items of the channels that wait for a worker, the oldest first.
     pub(super) fn ready(&self) -> Vec<ItemView> {
         let all = self.all.iter().enumerate();
-        let first = all.filter(|(at, item)| self.first(&item.shown.channel) == Some(*at));
+        let first =
+            all.filter(|(at, item)| self.first_in_channel(&item.shown.channel) == Some(*at));
         let mut ready: Vec<&Item> = first.map(|(_, item)| item).collect();
         ready.retain(|item| item.shown.state == ItemState::Waiting);
         ready.sort_by_key(|item| item.turn);
@@ -81,7 +82,7 @@ impl Items {
     }
 
     /// Ends the states whose time is over, in the order of the items' numbers.
-    pub(super) fn pass_time(&mut self, now: u64) {
+    pub(super) fn advance_to(&mut self, now: u64) {
         self.now = now;
         let is_due = |at: &usize, all: &[Item]| all[*at].until.is_some_and(|until| until <= now);
         while let Some(at) = (0..self.all.len())
@@ -116,7 +117,7 @@ impl Items {
     }
 
     /// The position of the last item of a channel. Delayed items come after all others.
-    fn last(&self, channel: &Key) -> Option<usize> {
+    fn last_in_channel(&self, channel: &Key) -> Option<usize> {
         let shown = |at: &usize| &self.all[*at].shown;
         let own = (0..self.all.len()).filter(|at| shown(at).channel == *channel);
         let open = own.filter(|at| shown(at).state != ItemState::Failed);
@@ -127,7 +128,7 @@ impl Items {
     pub(super) fn push(&mut self, push: &Operation, id: ItemId) -> Result<Answer, Refusal> {
         self.turns += 1;
         let (new, replace) = self.item_of(push, id);
-        let last = self.last(&new.shown.channel).filter(|_| replace);
+        let last = self.last_in_channel(&new.shown.channel).filter(|_| replace);
         if let Some(at) = last.filter(|at| self.all[*at].shown.state != ItemState::Taken) {
             let old = &mut self.all[at];
             (old.shown.data, old.shown.priority) = (new.shown.data, new.shown.priority);
@@ -195,7 +196,9 @@ impl Items {
 
     /// Gives a worker the next item of a channel. Returns whether that waited for one.
     pub(super) fn take(&mut self, channel: &Key, fence: Fence, holder: &Bytes) -> bool {
-        let first = self.first(channel).map(|at| &mut self.all[at].shown);
+        let first = self
+            .first_in_channel(channel)
+            .map(|at| &mut self.all[at].shown);
         let Some(item) = first.filter(|item| item.state == ItemState::Waiting) else {
             return false;
         };
@@ -255,7 +258,9 @@ impl Items {
     ) -> Result<Answer, Refusal> {
         let found = self.all.iter().position(|it| it.shown.id == item);
         let at = found.ok_or(Refusal::NoSuchItem)?;
-        let is_offered = offered.iter().any(|key| self.first(key) == Some(at));
+        let is_offered = offered
+            .iter()
+            .any(|key| self.first_in_channel(key) == Some(at));
         if is_offered || self.all[at].shown.state == ItemState::Taken {
             return Err(Refusal::ItemTaken);
         }

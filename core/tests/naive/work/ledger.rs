@@ -10,8 +10,8 @@ use super::items::Items;
 use super::limits::{Need, Rules};
 use super::{MS, Pace, ZONE};
 use crate::input::Input;
-use crate::invariants::{Checked, hold};
-use crate::run::{Coverage, same};
+use crate::invariants::{Checked, ensure};
+use crate::run::{Coverage, check_same};
 use claims::{Claim, Worker};
 use item_accounting::Accounts;
 use tenure_core::base::ids::{Fence, ItemId, SessionId};
@@ -75,11 +75,11 @@ impl Ledger {
         }
     }
 
-    pub(super) fn meet(&mut self, case: &str) {
+    pub(super) fn count_coverage(&mut self, case: &str) {
         *self.met.entry(case.to_owned()).or_default() += 1;
     }
 
-    pub(super) fn into_met(self) -> Coverage {
+    pub(super) fn into_coverage(self) -> Coverage {
         self.met
     }
 
@@ -93,7 +93,7 @@ impl Ledger {
     ) -> Checked {
         let now = machine.stamp().as_nanos();
         self.now = now;
-        self.items.pass_time(now);
+        self.items.advance_to(now);
         self.held
             .retain(|held| held.free_from.is_none_or(|from| from > now));
         let mut rest = events;
@@ -106,20 +106,24 @@ impl Ledger {
             });
             let has_one_cause = answered.is_some_and(|(command, _)| has_one_effect(command));
             self.is_in_order = self.pace == Pace::Calm && has_one_cause;
-            answered.map_or(Ok(()), |(command, answer)| self.obey(command, answer))?;
-            (0..count).try_for_each(|at| self.hear(&rest[at..], machine))?;
-            answered.map_or(Ok(()), |(command, answer)| self.hear_claim(command, answer))?;
+            answered.map_or(Ok(()), |(command, answer)| {
+                self.apply_command(command, answer)
+            })?;
+            (0..count).try_for_each(|at| self.on_events(&rest[at..], machine))?;
+            answered.map_or(Ok(()), |(command, answer)| {
+                self.on_claim_answered(command, answer)
+            })?;
             rest = rest.get(count + 1..).unwrap_or_default();
         }
         for claim in &mut self.waiting {
-            let view = machine.ticket(ZONE, claim.ticket());
+            let view = machine.ticket_view(ZONE, claim.ticket());
             claim.set_away(view.is_none_or(|view| view.passed_over));
         }
         self.check_state(machine, items)
     }
 
     /// Applies a command, unless it is a claim or its effect comes as an event.
-    fn obey(&mut self, command: &Command, answer: &Answer) -> Checked {
+    fn apply_command(&mut self, command: &Command, answer: &Answer) -> Checked {
         if let Answer::Refused(Refusal::Outdated | Refusal::ZoneClosed) = answer {
             return Ok(());
         }
@@ -127,12 +131,12 @@ impl Ledger {
         let expected = match operation {
             Operation::SetLimit { name, group, max } => Some(self.rules.set(name, group, *max)),
             Operation::RemoveLimit { name } => Some(self.rules.remove(name)),
-            _ if self.pace == Pace::Calm => self.obey_items(operation, answer),
+            _ if self.pace == Pace::Calm => self.apply_item_command(operation, answer),
             _ => None,
         };
         if let Some(expected) = expected {
             let expected = expected.unwrap_or_else(Answer::Refused);
-            same("the model answers the same", &expected, answer)?;
+            check_same("the model answers the same", &expected, answer)?;
         }
         match (operation, answer) {
             (_, Answer::Refused(_) | Answer::Released { already: true, .. }) => {}
@@ -140,7 +144,7 @@ impl Ledger {
             (Operation::Complete { fence, .. } | Operation::FailAttempt { fence, .. }, _) => {
                 let held = self.held.iter().find(|held| held.fence == *fence);
                 let channel = held.and_then(|held| held.share.channel.as_ref());
-                self.accounts.report(channel, answer)?;
+                self.accounts.on_worker_report(channel, answer)?;
                 self.release(*fence)?;
             }
             (Operation::CloseSession { session }, _) => {
@@ -154,13 +158,17 @@ impl Ledger {
                 let has_some = write.taints.as_ref().is_some_and(|it| !it.is_empty());
                 self.tainted.extend(has_some.then(|| write.key.clone()));
             }
-            _ => self.accounts.hear(operation, answer, self.now)?,
+            _ => self.accounts.on_answer(operation, answer, self.now)?,
         }
         Ok(())
     }
 
     /// Applies a command for items, and returns the model's answer.
-    fn obey_items(&mut self, to: &Operation, told: &Answer) -> Option<Result<Answer, Refusal>> {
+    fn apply_item_command(
+        &mut self,
+        to: &Operation,
+        told: &Answer,
+    ) -> Option<Result<Answer, Refusal>> {
         let is_held = |fence: &Fence| {
             let mut all = self.held.iter();
             all.any(|held| held.fence == *fence && held.free_from.is_none())
@@ -189,7 +197,7 @@ impl Ledger {
         let is_held = |held: &&mut LiveGrant| held.fence == fence && held.free_from.is_none();
         let found = self.held.iter_mut().find(is_held);
         let was_held = found.map(|held| held.free_from = Some(self.now));
-        hold(was_held.is_some(), "a grant ends once", || {
+        ensure(was_held.is_some(), "a grant ends once", || {
             fence.to_string()
         })?;
         // Most grants have no item, or have reported on it.
@@ -198,7 +206,7 @@ impl Ledger {
     }
 
     /// Follows the first of these events.
-    fn hear(&mut self, events: &[Event], machine: &Machine) -> Checked {
+    fn on_events(&mut self, events: &[Event], machine: &Machine) -> Checked {
         match &events[0] {
             Event::Lost { fence, loss, .. } => {
                 for held in self.held.iter_mut().filter(|held| held.fence == *fence) {
@@ -212,17 +220,17 @@ impl Ledger {
                 drop(self.items.put_back(*fence, Some(reason)));
                 Ok(())
             }
-            Event::Offered { ticket } => self.hear_offer(*ticket, &events[1..], machine),
+            Event::Offered { ticket } => self.on_offer(*ticket, &events[1..], machine),
             Event::PassedOver { ticket } => {
-                let mut claim = self.leave(*ticket)?;
+                let mut claim = self.remove_claim(*ticket)?;
                 if claim.offer().is_some_and(|offer| offer.channel.is_some()) {
-                    self.meet("an offered item is not taken");
+                    self.count_coverage("an offered item is not taken");
                 }
                 claim.pass_over();
                 self.waiting.push(claim);
                 Ok(())
             }
-            Event::Ended { ticket, answer } => self.hear_end(*ticket, answer),
+            Event::Ended { ticket, answer } => self.on_ticket_ended(*ticket, answer),
             Event::Answered { .. }
             | Event::Revoked { .. }
             | Event::SessionExpired { .. }

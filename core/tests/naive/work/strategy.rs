@@ -119,7 +119,7 @@ pub(super) fn steps(count: core::ops::Range<usize>) -> impl Strategy<Value = Vec
 pub(super) struct Dice(u64);
 
 impl Dice {
-    pub(super) const fn of(ask: &RequestSpec) -> Self {
+    pub(super) const fn from_request(ask: &RequestSpec) -> Self {
         Self(ask.choice)
     }
 

@@ -3,7 +3,7 @@
 //! All measurements take turns, and the best round of each counts, because the speed of a shared
 //! machine changes within seconds.
 
-use super::{BATCH, BenchMachine, FEW_LOCKS, LEASE, beside, claim, granted};
+use super::{BATCH, BenchMachine, FEW_LOCKS, LEASE, claim, claim_unheld_lock, granted_lock};
 use bytes::Bytes;
 use std::time::Duration;
 use tenure_core::protocol::answer::{Answer, Event};
@@ -24,7 +24,7 @@ const CYCLES: u64 = 4096;
 
 impl BenchMachine {
     /// Applies these commands in entries of 64, and returns the time. None may be refused.
-    fn run(&mut self, operations: impl Iterator<Item = Operation>) -> Duration {
+    fn apply_all(&mut self, operations: impl Iterator<Item = Operation>) -> Duration {
         let (mut operations, mut spent) = (operations.peekable(), Duration::ZERO);
         while operations.peek().is_some() {
             for operation in operations.by_ref().take(BATCH) {
@@ -42,7 +42,7 @@ impl BenchMachine {
 }
 
 /// The first limits count each value of one name. Each of the others is for one team.
-fn limit(number: u64) -> Operation {
+fn set_limit_operation(number: u64) -> Operation {
     let group = match number {
         0..PAIRS => Group::of(&[(&format!("counted{number}"), None)]),
         _ => Group::of(&[("team", Some(Value::U64(number)))]),
@@ -55,7 +55,7 @@ fn limit(number: u64) -> Operation {
 }
 
 /// A claim to which so many limits apply. It is the only holder of its counters.
-fn limited(number: u64, applying: u64) -> Operation {
+fn limited_claim(number: u64, applying: u64) -> Operation {
     let kind = |nth| if nth < applying { "counted" } else { "ignored" };
     let names: Vec<String> = (0..PAIRS)
         .map(|nth| format!("{}{nth}", kind(nth)))
@@ -69,7 +69,7 @@ fn limited(number: u64, applying: u64) -> Operation {
 }
 
 /// A push of 64 bytes to a channel of its own.
-fn push(number: u64) -> Operation {
+fn push_operation(number: u64) -> Operation {
     let pairs = Key::from_pairs(&[("name", Value::U64(number))]).expect("a pair");
     Operation::Push {
         channel: Key::channel(QUEUE, Some(&pairs)).expect("a channel"),
@@ -88,12 +88,12 @@ fn item_us(log: &mut BenchMachine, round: u64) -> [f64; 3] {
     let mut spent = [Duration::ZERO; 3];
     let pushed = CHANNELS + round * CYCLES;
     for first in (pushed..pushed + CYCLES).step_by(BATCH) {
-        spent[0] += log.run((first..).take(BATCH).map(push));
-        spent[1] += log.run((0..BATCH).map(|_| claim(next.clone(), LEASE)));
-        let taken: Vec<_> = log.events.iter().filter_map(granted).collect();
+        spent[0] += log.apply_all((first..).take(BATCH).map(push_operation));
+        spent[1] += log.apply_all((0..BATCH).map(|_| claim(next.clone(), LEASE)));
+        let taken: Vec<_> = log.events.iter().filter_map(granted_lock).collect();
         assert_eq!(taken.len(), BATCH, "each worker gets an item");
         let done = |(key, fence)| Operation::Complete { key, fence };
-        spent[2] += log.run(taken.into_iter().map(done));
+        spent[2] += log.apply_all(taken.into_iter().map(done));
     }
     spent.map(|spent| spent.as_secs_f64() * 1e6 / CYCLES as f64)
 }
@@ -107,17 +107,17 @@ fn keep_best<const N: usize>(best: &mut [f64; N], times: [f64; N]) {
 /// Prints the times.
 pub(crate) fn run() {
     let [mut locks, mut limits, mut items] = [(); 3].map(|()| BenchMachine::new());
-    locks.fill(FEW_LOCKS, LEASE, None);
-    limits.fill(FEW_LOCKS, LEASE, None);
-    limits.run((0..LIMITS).map(limit));
-    items.run((0..CHANNELS).map(push));
+    locks.acquire_many(FEW_LOCKS, LEASE, None);
+    limits.acquire_many(FEW_LOCKS, LEASE, None);
+    limits.apply_all((0..LIMITS).map(set_limit_operation));
+    items.apply_all((0..CHANNELS).map(push_operation));
     let (mut lock, mut item) = ([f64::MAX; 2], [f64::MAX; 3]);
     let mut claims = APPLYING.map(|_| [f64::MAX; 2]);
     for round in 0..ROUNDS {
-        let times = locks.cycles_us(CYCLES, |number| beside(FEW_LOCKS, number));
+        let times = locks.cycles_us(CYCLES, |number| claim_unheld_lock(FEW_LOCKS, number));
         keep_best(&mut lock, times);
         for (best, applying) in claims.iter_mut().zip(APPLYING) {
-            let times = limits.cycles_us(CYCLES, |number| limited(number, applying));
+            let times = limits.cycles_us(CYCLES, |number| limited_claim(number, applying));
             keep_best(best, times);
         }
         keep_best(&mut item, item_us(&mut items, round));

@@ -12,7 +12,7 @@ mod thresholds;
 use bytes::Bytes;
 use cap::Cap;
 use rustix::time::{ClockId, clock_gettime};
-use snapshot_install::{InstallCost, config, install};
+use snapshot_install::{InstallCost, config, measure_install};
 use std::alloc::System;
 use std::time::Duration;
 use tenure_core::base::ids::{
@@ -54,7 +54,7 @@ struct BenchMachine {
 impl BenchMachine {
     fn new() -> Self {
         let mut log = Self {
-            machine: Machine::new().in_cluster(config().shared().clone()),
+            machine: Machine::new().with_genesis(config().shared().clone()),
             stamp_ms: 1,
             seq: 0,
             events: Vec::new(),
@@ -103,14 +103,14 @@ impl BenchMachine {
     }
 
     /// Acquires `count` locks, all of one kind.
-    fn fill(&mut self, count: u64, life: Lifetime, session: Option<SessionId>) {
+    fn acquire_many(&mut self, count: u64, life: Lifetime, session: Option<SessionId>) {
         for number in 0..count {
             let client = session.map_or(RetryIdentity::None, |id| RetryIdentity::Session {
                 id,
                 seq: RequestSeq::new(number + 1),
                 done_through: RequestSeq::new(number.saturating_sub(BATCH as u64)),
             });
-            self.push(client, acquire(number, life));
+            self.push(client, numbered_claim(number, life));
             if self.commands.len() == BATCH || number + 1 == count {
                 self.flush();
             }
@@ -118,7 +118,7 @@ impl BenchMachine {
     }
 
     /// Lets all leases expire at once. Returns the time of each step until none is left.
-    fn expire(&mut self) -> Vec<Duration> {
+    fn expire_all(&mut self) -> Vec<Duration> {
         self.stamp_ms += 700_000;
         let mut steps = Vec::new();
         while self.machine.grants_len() > 0 {
@@ -150,7 +150,7 @@ impl BenchMachine {
 
     /// Microseconds of one acquire and one release among `others` held locks, in entries of 64.
     fn cycle_us(&mut self, others: u64) -> f64 {
-        let [acquire, release] = self.cycles_us(CYCLES, |number| beside(others, number));
+        let [acquire, release] = self.cycles_us(CYCLES, |number| claim_unheld_lock(others, number));
         acquire + release
     }
 
@@ -164,7 +164,7 @@ impl BenchMachine {
                 self.push(RetryIdentity::None, claim(number));
             }
             spent[0] += self.flush();
-            let granted: Vec<(Key, Fence)> = self.events.iter().filter_map(granted).collect();
+            let granted: Vec<(Key, Fence)> = self.events.iter().filter_map(granted_lock).collect();
             assert_eq!(granted.len(), BATCH, "each claim is granted");
             for (key, fence) in granted {
                 self.push(
@@ -189,7 +189,7 @@ fn cpu_time() -> Duration {
     Duration::from_secs(seconds) + Duration::from_nanos(u64::try_from(time.tv_nsec).unwrap_or(0))
 }
 
-fn granted(event: &Event) -> Option<(Key, Fence)> {
+fn granted_lock(event: &Event) -> Option<(Key, Fence)> {
     match event {
         Event::Answered {
             answer: Answer::Granted(grant),
@@ -200,14 +200,14 @@ fn granted(event: &Event) -> Option<(Key, Fence)> {
 }
 
 /// A claim with 20 bytes of path and 12 of holder.
-fn acquire(number: u64, life: Lifetime) -> Operation {
+fn numbered_claim(number: u64, life: Lifetime) -> Operation {
     let key = Key::from_path(&format!("jobs/nightly/{number:07}")).expect("a path");
     claim(LockSet::one(key, Mode::Exclusive), life)
 }
 
 /// A claim for a lock that is none of the first `others`.
-fn beside(others: u64, number: u64) -> Operation {
-    acquire(others + number % others, LEASE)
+fn claim_unheld_lock(others: u64, number: u64) -> Operation {
+    numbered_claim(others + number % others, LEASE)
 }
 
 fn claim(parts: LockSet, life: Lifetime) -> Operation {
@@ -218,11 +218,11 @@ fn claim(parts: LockSet, life: Lifetime) -> Operation {
 }
 
 /// A machine with `count` locks, and the heap bytes per lock.
-fn filled(count: u64, life: Lifetime) -> (f64, BenchMachine) {
+fn machine_with_locks(count: u64, life: Lifetime) -> (f64, BenchMachine) {
     let mut log = BenchMachine::new();
     let session = (life == Lifetime::Session).then(|| log.open_session());
     let before = ALLOCATOR.allocated();
-    log.fill(count, life, session);
+    log.acquire_many(count, life, session);
     let bytes = ALLOCATOR.allocated() - before;
     (bytes as f64 / count as f64, log)
 }
@@ -232,11 +232,11 @@ fn filled(count: u64, life: Lifetime) -> (f64, BenchMachine) {
 /// old image.
 fn expiry_ms(with_snapshot: bool) -> (f64, f64, usize) {
     let mut log = BenchMachine::new();
-    log.fill(EXPIRING, LEASE, None);
+    log.acquire_many(EXPIRING, LEASE, None);
     if with_snapshot {
-        log.machine.open_snapshot();
+        log.machine.begin_snapshot();
     }
-    let steps = log.expire();
+    let steps = log.expire_all();
     let longest = steps.iter().max().copied().unwrap_or_default();
     let sum = steps.iter().sum();
     (millis(longest), millis(sum), steps.len())
@@ -255,12 +255,12 @@ struct SnapshotCost {
 }
 
 /// Makes a snapshot of a million locks, and a machine from it.
-fn snapshot(log: &mut BenchMachine) -> SnapshotCost {
-    let open = timed(|| log.machine.open_snapshot()).1;
+fn measure_snapshot(log: &mut BenchMachine) -> SnapshotCost {
+    let open = timed(|| log.machine.begin_snapshot()).1;
     let (mut sweep, mut slice_max) = (Duration::ZERO, Duration::ZERO);
     let mut chunks = Vec::new();
     let id = loop {
-        let (slice, took) = timed(|| log.machine.snapshot_slice(SNAPSHOT_SLICE_RECORDS));
+        let (slice, took) = timed(|| log.machine.write_snapshot_slice(SNAPSHOT_SLICE_RECORDS));
         sweep += took;
         slice_max = slice_max.max(took);
         match slice.expect("a snapshot is open") {
@@ -272,7 +272,7 @@ fn snapshot(log: &mut BenchMachine) -> SnapshotCost {
     let mut restore = SnapshotRestorer::new(id, Limits::default(), Seed::new(1));
     let (mut sum, mut chunk_max) = (Duration::ZERO, Duration::ZERO);
     for chunk in &chunks {
-        let (read, took) = timed(|| restore.chunk(chunk));
+        let (read, took) = timed(|| restore.read_chunk(chunk));
         read.expect("it is what was written");
         sum += took;
         chunk_max = chunk_max.max(took);
@@ -300,13 +300,13 @@ struct QuorumOnlyCost {
     read: Duration,
 }
 
-fn opaque(of: &SnapshotCost) -> QuorumOnlyCost {
+fn measure_quorum_only(of: &SnapshotCost) -> QuorumOnlyCost {
     let before = ALLOCATOR.allocated();
     let restore = SnapshotRestorer::new(of.id, Limits::default(), Seed::new(1));
-    let mut restore = restore.in_form(StateScope::Witness);
+    let mut restore = restore.with_scope(StateScope::Witness);
     let (mut read, mut bytes_max) = (Duration::ZERO, 0);
     for chunk in &of.chunks {
-        let (taken, took) = timed(|| restore.chunk(chunk));
+        let (taken, took) = timed(|| restore.read_chunk(chunk));
         taken.expect("it is what was written");
         read += took;
         bytes_max = bytes_max.max(ALLOCATOR.allocated() - before);
@@ -329,17 +329,17 @@ impl SnapshotCost {
 
 /// Installs a later snapshot from a peer on a server that has the machine of `log` and its snapshot
 /// `old`.
-fn installed(mut log: BenchMachine, old: &SnapshotCost) -> InstallCost {
+fn measure_peer_install(mut log: BenchMachine, old: &SnapshotCost) -> InstallCost {
     log.flush(); // an entry without commands
-    let new = snapshot(&mut log);
+    let new = measure_snapshot(&mut log);
     let chunks = u32::try_from(old.chunks.len()).expect("they are few");
     let mut restore = SnapshotRestorer::new(old.id, Limits::default(), Seed::new(1));
     for chunk in &old.chunks {
-        restore.chunk(chunk).expect("it is what was written");
+        restore.read_chunk(chunk).expect("it is what was written");
     }
     let machine = restore.finish().expect("it is what was written");
     drop(log);
-    install(machine, (old.id, chunks), new.id, &new.chunks)
+    measure_install(machine, (old.id, chunks), new.id, &new.chunks)
 }
 
 pub(crate) fn timed<T>(work: impl FnOnce() -> T) -> (T, Duration) {
@@ -352,7 +352,7 @@ fn millis(time: Duration) -> f64 {
     time.as_secs_f64() * 1e3
 }
 
-fn say(snapshot: &SnapshotCost, of: &str) {
+fn print_snapshot_cost(snapshot: &SnapshotCost, of: &str) {
     println!(
         "a snapshot of a million locks {of}: {:.1} MB in {} chunks, {:.3} s (to open it {:.3} ms, the longest slice {:.3} ms)",
         snapshot.bytes() as f64 / 1e6,
@@ -381,18 +381,18 @@ fn main() {
         eprintln!("usage: cargo scale [--json | --sizes | --work]");
         std::process::exit(2);
     }
-    let (leased, mut log) = filled(LOCKS, LEASE);
-    let of_leases = snapshot(&mut log);
+    let (leased, mut log) = machine_with_locks(LOCKS, LEASE);
+    let of_leases = measure_snapshot(&mut log);
     let many = log.cycle_us(LOCKS);
-    let before = snapshot(&mut log);
-    let witness = opaque(&before);
-    let install = installed(log, &before);
+    let before = measure_snapshot(&mut log);
+    let witness = measure_quorum_only(&before);
+    let install = measure_peer_install(log, &before);
     drop(before);
-    let (in_session, mut log) = filled(LOCKS, Lifetime::Session);
-    let of_a_session = snapshot(&mut log);
+    let (in_session, mut log) = machine_with_locks(LOCKS, Lifetime::Session);
+    let of_a_session = measure_snapshot(&mut log);
     drop(log);
     let mut log = BenchMachine::new();
-    log.fill(FEW_LOCKS, LEASE, None);
+    log.acquire_many(FEW_LOCKS, LEASE, None);
     let few = log.cycle_us(FEW_LOCKS);
     drop(log);
     let (step_ms, sum_ms, steps) = expiry_ms(false);
@@ -410,8 +410,8 @@ fn main() {
         println!(
             "the same while a snapshot is open: the longest {swept_step_ms:.3} ms, together {swept_sum_ms:.0} ms"
         );
-        say(&of_leases, "with leases");
-        say(&of_a_session, "of one session");
+        print_snapshot_cost(&of_leases, "with leases");
+        print_snapshot_cost(&of_a_session, "of one session");
         println!(
             "to install one that a peer sent, the longest step of the loop: {:.3} ms (to drop the old machine beside it {:.0} ms)",
             millis(install.step_max),

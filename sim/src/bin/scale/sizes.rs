@@ -1,6 +1,6 @@
 //! Measures one operation among many locks, waiters or sessions: `cargo scale --sizes`.
 
-use super::{BATCH, BenchMachine, CYCLES, LEASE, acquire, granted, timed};
+use super::{BATCH, BenchMachine, CYCLES, LEASE, granted_lock, numbered_claim, timed};
 use bytes::Bytes;
 use std::time::Duration;
 use tenure_core::base::ids::{RequestSeq, SessionId, TicketId, ZoneId};
@@ -27,7 +27,7 @@ fn plot(what: &str, unit: &str, sizes: &[u64], cost: impl Fn(u64) -> f64) {
 }
 
 /// A machine with `count` held locks, in sessions of a hundred each.
-fn held(count: u64) -> BenchMachine {
+fn machine_with_sessions(count: u64) -> BenchMachine {
     let mut log = BenchMachine::new();
     for first in (0..count).step_by(LOCKS_A_SESSION as usize) {
         let id = log.open_session();
@@ -37,7 +37,7 @@ fn held(count: u64) -> BenchMachine {
                 seq: RequestSeq::new(number + 1),
                 done_through: RequestSeq::new(number),
             };
-            log.push(client, acquire(first + number, Lifetime::Session));
+            log.push(client, numbered_claim(first + number, Lifetime::Session));
         }
         log.flush();
     }
@@ -45,8 +45,8 @@ fn held(count: u64) -> BenchMachine {
 }
 
 /// The time for the first page of a list.
-fn listed_ms(count: u64) -> f64 {
-    let log = held(count);
+fn first_page_ms(count: u64) -> f64 {
+    let log = machine_with_sessions(count);
     let listing = Listing {
         limit: PAGE,
         ..Listing::default()
@@ -59,10 +59,10 @@ fn listed_ms(count: u64) -> f64 {
 
 /// The time for one hand-over in a long queue: a client joins it, the holder releases the lock, and
 /// the first waiter confirms the offer.
-fn among_waiters(count: u64) -> f64 {
+fn measure_handover(count: u64) -> f64 {
     let mut log = BenchMachine::new();
     let claim = || {
-        let Operation::Acquire(claim) = acquire(0, LEASE) else {
+        let Operation::Acquire(claim) = numbered_claim(0, LEASE) else {
             unreachable!("it is a claim");
         };
         Operation::Acquire(Acquire {
@@ -72,7 +72,11 @@ fn among_waiters(count: u64) -> f64 {
     };
     log.push(RetryIdentity::None, claim());
     log.flush();
-    let mut held = log.events.iter().find_map(granted).expect("it is free");
+    let mut held = log
+        .events
+        .iter()
+        .find_map(granted_lock)
+        .expect("it is free");
     for number in 0..count {
         log.push(RetryIdentity::None, claim());
         if log.commands.len() == BATCH || number + 1 == count {
@@ -86,15 +90,23 @@ fn among_waiters(count: u64) -> f64 {
         let all = false;
         log.push(RetryIdentity::None, Operation::Release { key, fence, all });
         spent += log.flush();
-        let ticket = log.events.iter().find_map(offered).expect("a claim waits");
+        let ticket = log
+            .events
+            .iter()
+            .find_map(offered_ticket)
+            .expect("a claim waits");
         log.push(RetryIdentity::None, Operation::Confirm { ticket });
         spent += log.flush();
-        held = log.events.iter().find_map(granted).expect("it is granted");
+        held = log
+            .events
+            .iter()
+            .find_map(granted_lock)
+            .expect("it is granted");
     }
     spent.as_secs_f64() * 1e6 / WAITS as f64
 }
 
-fn offered(event: &Event) -> Option<TicketId> {
+fn offered_ticket(event: &Event) -> Option<TicketId> {
     match event {
         Event::Offered { ticket } => Some(*ticket),
         _ => None,
@@ -102,7 +114,7 @@ fn offered(event: &Event) -> Option<TicketId> {
 }
 
 /// The time for a keep-alive among `count` sessions.
-fn among_sessions(count: u64) -> f64 {
+fn measure_keep_alive(count: u64) -> f64 {
     let mut log = BenchMachine::new();
     let mut sessions = Vec::new();
     for number in 0..count {
@@ -117,7 +129,7 @@ fn among_sessions(count: u64) -> f64 {
         );
         if log.commands.len() == BATCH || number + 1 == count {
             log.flush();
-            sessions.extend(log.events.iter().filter_map(opened));
+            sessions.extend(log.events.iter().filter_map(opened_session));
         }
     }
     let mut next = sessions.iter().cycle();
@@ -133,7 +145,7 @@ fn among_sessions(count: u64) -> f64 {
     spent.as_secs_f64() * 1e6 / CYCLES as f64
 }
 
-fn opened(event: &Event) -> Option<SessionId> {
+fn opened_session(event: &Event) -> Option<SessionId> {
     match event {
         Event::Answered {
             answer: Answer::SessionOpened { session, .. },
@@ -147,7 +159,7 @@ fn opened(event: &Event) -> Option<SessionId> {
 pub(crate) fn run() {
     let ((), took) = timed(|| {
         let locks = [1_000, 10_000, 100_000, 1_000_000];
-        let among_locks = |count| held(count).cycle_us(count);
+        let among_locks = |count| machine_with_sessions(count).cycle_us(count);
         plot(
             "acquire and release, among held locks",
             "µs",
@@ -158,21 +170,21 @@ pub(crate) fn run() {
             "the first page of a list, of held locks",
             "ms",
             &locks,
-            listed_ms,
+            first_page_ms,
         );
         let waiters = [100, 1_000, 10_000, 100_000];
         plot(
             "join the queue, release, take, among waiting claims",
             "µs",
             &waiters,
-            among_waiters,
+            measure_handover,
         );
         let sessions = [100, 1_000, 10_000, 100_000];
         plot(
             "keep a session alive, among others",
             "µs",
             &sessions,
-            among_sessions,
+            measure_keep_alive,
         );
     });
     println!("measured in {:.0} s", took.as_secs_f64());

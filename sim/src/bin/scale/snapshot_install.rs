@@ -26,20 +26,20 @@ pub(crate) struct InstallCost {
 }
 
 /// Sends the snapshot `new` from a peer to a node that holds `machine` and its snapshot `old`.
-pub(crate) fn install(
+pub(crate) fn measure_install(
     machine: Machine,
     old: (SnapshotId, u32),
     new: SnapshotId,
     chunks: &[Bytes],
 ) -> InstallCost {
-    let mut node = learner(machine, old);
+    let mut node = learner_node(machine, old);
     let mut loop_of = TimedLoop::default();
     let count = u32::try_from(chunks.len()).expect("they are few");
     let offer = Message::SnapshotOffer {
         id: new,
         chunks: count,
     };
-    loop_of.hear(&mut node, offer);
+    loop_of.deliver(&mut node, offer);
     let mut restore = None;
     let mut retire = Duration::ZERO;
     for (index, bytes) in (0..).zip(chunks) {
@@ -49,7 +49,7 @@ pub(crate) fn install(
             index,
             bytes,
         };
-        loop_of.hear(&mut node, chunk);
+        loop_of.deliver(&mut node, chunk);
         while let Some(output) = loop_of.outputs.pop_front() {
             match output {
                 Output::SnapshotChunk {
@@ -62,7 +62,7 @@ pub(crate) fn install(
                     if let Some(of) = received {
                         restore = Some(of.restore());
                     }
-                    let read = restore.as_mut().map(|restore| restore.chunk(&bytes));
+                    let read = restore.as_mut().map(|restore| restore.read_chunk(&bytes));
                     assert_eq!(read, Some(Ok(())), "it is what was written");
                     loop_of.step(&mut node, Input::ChunkStored { slot, index });
                 }
@@ -97,7 +97,7 @@ struct TimedLoop {
 }
 
 impl TimedLoop {
-    fn hear(&mut self, node: &mut Node, message: Message) {
+    fn deliver(&mut self, node: &mut Node, message: Message) {
         let (from, boot) = (NodeId::new(2), Boot::new(1));
         let input = Input::Peer {
             from,
@@ -128,7 +128,7 @@ pub(crate) fn config() -> Config {
     config.expect("three servers are a cluster")
 }
 
-fn learner(machine: Machine, (id, chunks): (SnapshotId, u32)) -> Node {
+fn learner_node(machine: Machine, (id, chunks): (SnapshotId, u32)) -> Node {
     let recovered = RecoveredState {
         boot: Boot::new(1),
         decided: id.slot,
@@ -143,7 +143,7 @@ fn learner(machine: Machine, (id, chunks): (SnapshotId, u32)) -> Node {
     let config = config();
     Node::boot(
         &config,
-        InitialState::of(&config, Fence::new(1)),
+        InitialState::from_config(&config, Fence::new(1)),
         recovered,
         Some(restored),
         &Secrets::new([7; 32]),

@@ -8,7 +8,7 @@ use tenure_core::protocol::command::{Acquire, Lifetime, Mode, Operation};
 use tenure_core::protocol::lock_set::{LockSet, Part};
 
 /// The claim reduced to what it got: a claim for any of several locks becomes a claim for one.
-pub(super) fn chosen(acquire: &Acquire, grant: &Grant) -> Acquire {
+pub(super) fn narrow_to_grant(acquire: &Acquire, grant: &Grant) -> Acquire {
     let acquire = acquire.clone();
     match acquire.any {
         None => acquire,
@@ -20,7 +20,7 @@ pub(super) fn chosen(acquire: &Acquire, grant: &Grant) -> Acquire {
 }
 
 /// How long a grant lives without renewal; none if it has no end of its own.
-pub(super) const fn lives_for(grant: &Grant) -> Option<u64> {
+pub(super) const fn grant_ttl_ms(grant: &Grant) -> Option<u64> {
     match grant.life {
         Lifetime::Lease { ttl_ms } | Lifetime::Fixed { ms: ttl_ms } => Some(ttl_ms),
         Lifetime::Static => grant.remaining_ms,
@@ -29,7 +29,7 @@ pub(super) const fn lives_for(grant: &Grant) -> Option<u64> {
 }
 
 /// Whether a claim got what it waited for. The capacity of permits may have changed meanwhile.
-pub(super) fn is_asked_for(claim: &PendingClaim, granted: &LockSet) -> bool {
+pub(super) fn is_as_requested(claim: &PendingClaim, granted: &LockSet) -> bool {
     let asked = &claim.parts;
     if asked.is_for_item() {
         return is_channel_for(asked, granted);
@@ -53,7 +53,7 @@ pub(super) fn is_asked_for(claim: &PendingClaim, granted: &LockSet) -> bool {
     keys(asked) == keys(granted) && asked.iter().zip(granted.iter()).all(same)
 }
 
-pub(super) fn note_modes(parts: &LockSet, marks: &mut Marks) {
+pub(super) fn mark_modes(parts: &LockSet, marks: &mut Marks) {
     for part in parts.iter() {
         match part.mode {
             Mode::Exclusive | Mode::Shared => {}

@@ -24,7 +24,7 @@ impl ClosedZones {
     }
 
     /// The shared configuration was changed. `shared` has the names of zones.
-    pub(super) fn on_changed(&mut self, shared: &SharedConfig, change: &Change) {
+    pub(super) fn on_config_changed(&mut self, shared: &SharedConfig, change: &Change) {
         if let Change::Access { name, access } = change
             && let Some(zone) = shared.zone_named(name)
         {
@@ -33,7 +33,7 @@ impl ClosedZones {
     }
 
     /// Whether the zone is closed for this kind of command.
-    fn refuses(&self, command: &Command) -> bool {
+    fn is_closed_for(&self, command: &Command) -> bool {
         let access = self.access(command.zone);
         match command.operation {
             Operation::Acquire(_) | Operation::OpenSession { .. } | Operation::Push { .. } => {
@@ -48,7 +48,7 @@ impl ClosedZones {
 impl History {
     /// Checks that nothing new begins in a closed zone, and that no client gets anything more in a
     /// frozen one. Call this before the event is recorded, because the records tell what is new.
-    pub(super) fn is_begun_in_the_open(
+    pub(super) fn check_zone_open(
         &mut self,
         event: &Event,
         commands: &BTreeMap<CommandId, Command>,
@@ -58,18 +58,18 @@ impl History {
         match event {
             Event::Answered { command_id, answer } => {
                 if let Some(command) = commands.get(command_id)
-                    && self.is_new(command, answer)
+                    && self.is_new_effect(command, answer)
                 {
-                    let is_refused = self.closed.refuses(command);
+                    let is_refused = self.closed.is_closed_for(command);
                     errors.check(!is_refused, "a closed zone begins nothing new", || {
                         format!("{command:?} was answered {answer:?}")
                     });
                 }
             }
-            Event::Offered { ticket } => self.is_served_in_the_open(*ticket, errors),
+            Event::Offered { ticket } => self.check_served_unfrozen(*ticket, errors),
             Event::Ended { ticket, answer } => match answer {
                 Answer::Granted(grant) if !self.is_known(grant) => {
-                    self.is_served_in_the_open(*ticket, errors);
+                    self.check_served_unfrozen(*ticket, errors);
                 }
                 Answer::Refused(Refusal::ZoneClosed) => {
                     marks.hit(Mark::TurnedAway);
@@ -89,21 +89,21 @@ impl History {
     }
 
     /// A command was refused because its zone is closed.
-    pub(super) fn note_closed(
+    pub(super) fn check_closed_refusal(
         &mut self,
         command: &Command,
         errors: &mut Violations,
         marks: &mut Marks,
     ) {
         marks.hit(Mark::ZoneClosed);
-        let is_so = !self.once.is_refused_first(command) || self.closed.refuses(command);
+        let is_so = !self.once.is_first_refusal(command) || self.closed.is_closed_for(command);
         errors.check(is_so, "no refusal without its reason", || {
             format!("{command:?}: its zone is open for that")
         });
     }
 
     /// Whether this answer gives the command something new, and does not repeat an earlier one.
-    fn is_new(&mut self, command: &Command, answer: &Answer) -> bool {
+    fn is_new_effect(&mut self, command: &Command, answer: &Answer) -> bool {
         match (answer, &command.operation) {
             (Answer::Granted(grant), Operation::Acquire(_) | Operation::Convert(_)) => {
                 !grant.replayed && !self.is_known(grant)
@@ -112,7 +112,7 @@ impl History {
                 !self.tickets.contains_key(ticket)
             }
             (Answer::Transferred { fence, .. }, _) => {
-                self.locks.live(command.zone, *fence).is_some()
+                self.locks.live_grant(command.zone, *fence).is_some()
             }
             (Answer::SessionOpened { session, .. }, _) => self.closed.sessions.insert(*session),
             _ => false,
@@ -121,7 +121,7 @@ impl History {
 
     /// A waiter is served. One that was offered its locks before the zone was frozen may still take
     /// them.
-    fn is_served_in_the_open(&self, ticket: TicketId, errors: &mut Violations) {
+    fn check_served_unfrozen(&self, ticket: TicketId, errors: &mut Violations) {
         let is_so = self.order.is_served(ticket) || !self.is_frozen_for(ticket);
         errors.check(is_so, "a frozen zone gives nothing", || {
             format!("ticket {ticket} was served")

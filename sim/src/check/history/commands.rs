@@ -16,8 +16,10 @@ pub(super) const fn is_remembered(command: &Command) -> bool {
     matches!(command.client, RetryIdentity::Key(_)) && !renews
 }
 
-/// Decodes the commands of an entry.
-pub(super) fn decode(entry: &Entry, errors: &mut Violations) -> BTreeMap<CommandId, Command> {
+pub(super) fn decode_commands(
+    entry: &Entry,
+    errors: &mut Violations,
+) -> BTreeMap<CommandId, Command> {
     let mut commands = BTreeMap::new();
     if entry.kind() != EntryKind::Batch {
         return commands;
@@ -27,7 +29,7 @@ pub(super) fn decode(entry: &Entry, errors: &mut Violations) -> BTreeMap<Command
             Ok(command) => {
                 commands.insert(command.command_id, command);
             }
-            Err(error) => errors.broken("the log holds commands", format!("{error:?}")),
+            Err(error) => errors.record("the log holds commands", format!("{error:?}")),
         }
     }
     commands

@@ -3,7 +3,7 @@
 
 use super::super::Violations;
 use super::super::lease_validity::LeaseValidityChecker;
-use super::reentry::is_within;
+use super::reentry::is_covered_by;
 use super::{AnsweredCommand, History, PendingClaim};
 use crate::run::coverage::{Mark, Marks};
 use tenure_core::base::ids::{Fence, TicketId};
@@ -25,31 +25,33 @@ impl History {
         match case.answer {
             Answer::Converted { fence } => {
                 marks.hit(Mark::HadLess);
-                self.has_less(command, convert, *fence, errors);
+                self.on_downgraded(command, convert, *fence, errors);
             }
             Answer::Granted(grant) => {
-                if let Some(parts) = self.changed(command, convert) {
+                if let Some(parts) = self.changed_parts(command, convert) {
                     let wanted = (command.zone, &parts, self.stamp);
                     self.order.on_converted_at_once(wanted, errors);
                 }
-                self.has_more((convert.fence, grant), true, beliefs, errors);
+                self.on_upgraded((convert.fence, grant), true, beliefs, errors);
                 marks.hit(Mark::HadMore);
             }
-            Answer::Queued { ticket, .. } => self.waits_for_more(command, convert, *ticket, errors),
+            Answer::Queued { ticket, .. } => {
+                self.on_upgrade_queued(command, convert, *ticket, errors)
+            }
             _ => {}
         }
     }
 
     /// The parts of the conversion that differ from what the grant has. The conversion waits only
     /// in their queues.
-    fn changed(&self, command: &Command, convert: &Convert) -> Option<LockSet> {
-        let live = self.locks.live(command.zone, convert.fence)?;
+    fn changed_parts(&self, command: &Command, convert: &Convert) -> Option<LockSet> {
+        let live = self.locks.live_grant(command.zone, convert.fence)?;
         let is_held = |part: &&Part| live.parts.of(&part.key).is_some_and(|held| held == *part);
         let changed = convert.parts.iter().filter(|part| !is_held(part));
         LockSet::new(changed.cloned().collect()).ok()
     }
 
-    fn has_less(
+    fn on_downgraded(
         &mut self,
         command: &Command,
         convert: &Convert,
@@ -57,20 +59,20 @@ impl History {
         errors: &mut Violations,
     ) {
         let place = (command.zone, fence);
-        let live = self.locks.live(command.zone, fence);
+        let live = self.locks.live_grant(command.zone, fence);
         let is_less = live.is_some_and(|live| {
-            is_within(&convert.parts, &live.parts) && has_permits(&convert.parts, &live.parts)
+            is_covered_by(&convert.parts, &live.parts) && has_permits(&convert.parts, &live.parts)
         });
         errors.check(
             is_less && fence == convert.fence,
             "only less is had under the same fence",
             || format!("{convert:?} of {live:?} was answered {fence}"),
         );
-        self.locks.on_less(place, &convert.parts);
+        self.locks.on_downgraded(place, &convert.parts);
     }
 
     /// A grant replaced another one.
-    pub(super) fn has_more(
+    pub(super) fn on_upgraded(
         &mut self,
         (old, grant): (Fence, &Grant),
         at_once: bool,
@@ -83,20 +85,20 @@ impl History {
         self.lateness.on_ended(place);
         if let Some(ms) = grant.remaining_ms {
             let place = (grant.zone, grant.fence);
-            self.lateness.on_promised(place, ms, errors);
+            self.lateness.on_lease_set(place, ms, errors);
         }
         beliefs.on_replaced(place, grant.fence);
         beliefs.on_granted(errors.now, grant, errors);
     }
 
-    fn waits_for_more(
+    fn on_upgrade_queued(
         &mut self,
         command: &Command,
         convert: &Convert,
         ticket: TicketId,
         errors: &mut Violations,
     ) {
-        if let Some(parts) = self.changed(command, convert) {
+        if let Some(parts) = self.changed_parts(command, convert) {
             let wanted = (command.zone, &parts, self.stamp);
             self.order.on_conversion_queued(ticket, wanted, errors);
         }
@@ -107,7 +109,7 @@ impl History {
     }
 
     /// Two holders ask for stronger modes that exclude each other: the first of them waits.
-    pub(super) fn note_upgrade(
+    pub(super) fn check_upgrade_refusal(
         &mut self,
         command: &Command,
         by: &[Blocker],
@@ -115,14 +117,14 @@ impl History {
         marks: &mut Marks,
     ) {
         marks.hit(Mark::UpgradeDeadlock);
-        if !self.once.is_refused_first(command) {
+        if !self.once.is_first_refusal(command) {
             return;
         }
         let waits = |blocker: &Blocker| {
             let mut claims = self.tickets.values();
             claims.any(|claim| {
                 let other = &claim.command;
-                other.zone == command.zone && converts(other) == Some(blocker.fence)
+                other.zone == command.zone && converted_fence(other) == Some(blocker.fence)
             })
         };
         let is_so = !by.is_empty() && by.iter().all(waits);
@@ -143,7 +145,7 @@ fn has_permits(asked: &LockSet, held: &LockSet) -> bool {
 }
 
 /// The fence of the grant that a command converts.
-pub(super) const fn converts(command: &Command) -> Option<Fence> {
+pub(super) const fn converted_fence(command: &Command) -> Option<Fence> {
     match &command.operation {
         Operation::Convert(convert) => Some(convert.fence),
         _ => None,

@@ -17,13 +17,13 @@ const PROPOSALS_MAX: usize = 1_000;
 
 impl History {
     /// A client asks for a dry run, under a name that no request has.
-    pub fn on_asked_first(&mut self, command: &Command) {
+    pub fn on_dry_run_requested(&mut self, command: &Command) {
         self.once.on_dry_run(command);
     }
 
     /// A server forecasts the answer to a command after `slot`. If that is the last slot, a copy of
     /// the checkers' machine tries the command.
-    pub fn on_foretold(
+    pub fn on_dry_run_answered(
         &mut self,
         (slot, command): (Slot, &Command),
         outcome: &DryRun,
@@ -33,22 +33,24 @@ impl History {
         marks.hit(Mark::Foretold);
         // An overdue grant that is not swept yet blocks a dry run, but not a command.
         let mut due = self.machine.next_deadline().into_iter();
-        if slot != self.applied() || due.any(|due| due <= self.stamp) {
+        if slot != self.applied_slot() || due.any(|due| due <= self.stamp) {
             return;
         }
-        let answer = self.tried(command);
-        let is_so = answer.as_ref().is_some_and(|it| agrees(outcome, it));
+        let answer = self.apply_to_copy(command);
+        let is_so = answer
+            .as_ref()
+            .is_some_and(|it| is_same_outcome(outcome, it));
         marks.hit(Mark::ForetoldAndTried);
         errors.check(is_so, "what is foretold is what would happen", || {
             format!("{command:?} at {slot}: {outcome:?}, and then {answer:?}")
         });
     }
 
-    fn tried(&mut self, command: &Command) -> Option<Answer> {
-        self.machine.open_snapshot();
+    fn apply_to_copy(&mut self, command: &Command) -> Option<Answer> {
+        self.machine.begin_snapshot();
         let mut chunks = Vec::new();
         let id = loop {
-            match self.machine.snapshot_slice(usize::MAX)? {
+            match self.machine.write_snapshot_slice(usize::MAX)? {
                 SnapshotSlice::More => {}
                 SnapshotSlice::Chunk { bytes, .. } => chunks.push(bytes),
                 SnapshotSlice::Done { id, .. } => break id,
@@ -56,7 +58,7 @@ impl History {
         };
         let mut restore = SnapshotRestorer::new(id, self.limits, Seed::default());
         for chunk in &chunks {
-            restore.chunk(chunk).ok()?;
+            restore.read_chunk(chunk).ok()?;
         }
         let mut copy = restore.finish().ok()?;
         let mut command = command.clone();
@@ -74,7 +76,7 @@ impl History {
     }
 }
 
-fn agrees(outcome: &DryRun, answer: &Answer) -> bool {
+fn is_same_outcome(outcome: &DryRun, answer: &Answer) -> bool {
     let is_refused = |why: &Refusal| match answer {
         Answer::Refused(said) => std::mem::discriminant(why) == std::mem::discriminant(said),
         _ => false,

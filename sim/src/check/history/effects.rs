@@ -7,7 +7,7 @@ use tenure_core::protocol::answer::Answer;
 impl History {
     /// A command was answered. If it took effect, its client must not have been told that it would
     /// not.
-    pub(super) fn is_done_for_a_caller(
+    pub(super) fn check_effect_allowed(
         &mut self,
         case: &AnsweredCommand<'_>,
         errors: &mut Violations,
@@ -20,8 +20,8 @@ impl History {
             _ => true,
         };
         if did_something {
-            self.callers.on_done(case.command, errors);
-            self.deadlines.on_done(case.command, case.stamp, errors);
+            self.callers.on_applied(case.command, errors);
+            self.deadlines.on_applied(case.command, case.stamp, errors);
         }
     }
 }

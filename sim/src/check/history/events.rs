@@ -8,7 +8,7 @@ use tenure_core::query::{EventId, EventPage, EventQuery, LockEvent, event_page};
 
 impl History {
     /// A client got a page of the history of some locks.
-    pub fn on_past(&self, asked: &EventQuery, page: &EventPage, errors: &mut Violations) {
+    pub fn check_event_page(&self, asked: &EventQuery, page: &EventPage, errors: &mut Violations) {
         let asked_after = asked.after.unwrap_or_default();
         let first = page.transitions.first().map(|first| first.moment);
         let after = match first {

@@ -25,14 +25,14 @@ pub(super) struct ForcedGrants {
 
 impl History {
     /// A grant ended because an operator took it.
-    pub(super) fn on_taken(
+    pub(super) fn on_forced_end(
         &mut self,
         zone: ZoneId,
         keys: &[Key],
         fence: Fence,
         errors: &mut Violations,
     ) {
-        self.locks.on_taken(zone, fence, self.stamp, errors);
+        self.locks.on_forced(zone, fence, self.stamp, errors);
         self.lateness.on_ended((zone, fence));
         self.taken.all.insert((zone, fence));
         let news = keys.iter().map(|key| (key.clone(), fence));
@@ -40,18 +40,18 @@ impl History {
     }
 
     /// An operator revoked a grant: its holder keeps it until `last` at most.
-    pub(super) fn on_wanted_back(
+    pub(super) fn on_revoked(
         &mut self,
         place: (ZoneId, Fence),
         last: ClusterTime,
         errors: &mut Violations,
     ) {
         self.taken.wanted.insert(place);
-        self.locks.on_wanted_back(place, last, errors);
+        self.locks.on_revoked(place, last, errors);
     }
 
     /// Whether an operator revoked a grant.
-    pub fn is_wanted_back(&self, zone: ZoneId, fence: Fence) -> bool {
+    pub fn is_revoked(&self, zone: ZoneId, fence: Fence) -> bool {
         self.taken.wanted.contains(&(zone, fence))
     }
 
@@ -65,7 +65,7 @@ impl History {
         errors: &mut Violations,
     ) {
         for (zone, fence) in self.locks.on_session_killed(session, errors) {
-            beliefs.on_taken(zone, fence, slot);
+            beliefs.on_forced(zone, fence, slot);
         }
         self.taken.sessions.insert(session);
     }
@@ -91,7 +91,7 @@ impl History {
 
     /// An operator was told that a grant was taken or revoked. Checks that it is the grant that the
     /// operator looked at, and that it has ended or has an end.
-    pub(super) fn on_forced(
+    pub(super) fn on_force_answered(
         &self,
         zone: ZoneId,
         force: &Force,
@@ -99,11 +99,11 @@ impl History {
         errors: &mut Violations,
     ) {
         let is_gone = self.taken.all.contains(&(zone, fence));
-        let stands = self.locks.live(zone, fence).is_some();
+        let stands = self.locks.live_grant(zone, fence).is_some();
         let is_so = if hard {
             is_gone && !stands
         } else {
-            stands && self.is_wanted_back(zone, fence)
+            stands && self.is_revoked(zone, fence)
         };
         errors.check(
             is_so && force.fence == fence && hard == force.after_ms.is_none(),
@@ -114,7 +114,7 @@ impl History {
 
     /// An operator was told that the grant changed meanwhile. Checks that the old grant is gone,
     /// and that the reported holders exist.
-    pub(super) fn note_changed(
+    pub(super) fn check_changed_refusal(
         &self,
         command: &Command,
         by: &[Blocker],
@@ -126,17 +126,17 @@ impl History {
             return;
         };
         let (zone, key) = (command.zone, &force.key);
-        let live = self.locks.live(zone, force.fence);
+        let live = self.locks.live_grant(zone, force.fence);
         let stands = live.is_some_and(|live| live.parts.of(key).is_some());
         let mut by_all = by.iter();
-        let is_so = !stands && by_all.all(|one| self.locks.keeps_out(zone, one.fence, key));
+        let is_so = !stands && by_all.all(|one| self.locks.is_blocking(zone, one.fence, key));
         errors.check(is_so, "no refusal without its reason", || {
             format!("{force:?} was refused because of {by:?}")
         });
     }
 
     /// The taken grants since the last call, by lock.
-    pub fn take_taken(&mut self) -> Vec<(Key, Fence)> {
+    pub fn drain_forced_grants(&mut self) -> Vec<(Key, Fence)> {
         std::mem::take(&mut self.taken.news)
     }
 }

@@ -7,7 +7,7 @@ use crate::run::coverage::{Mark, Marks};
 use crate::workload::ZONE;
 use std::time::Duration;
 use tenure_core::base::level::Level;
-use tenure_core::base::limits::{EXPIRY_BATCH_MAX, keys_before};
+use tenure_core::base::limits::{EXPIRY_BATCH_MAX, key_budget_for_commands};
 use tenure_core::config::PermittedLocks;
 use tenure_core::protocol::answer::{Answer, Event, Refusal};
 use tenure_core::protocol::command::{Command, Operation};
@@ -19,7 +19,7 @@ use tenure_core::query::{self, ItemQuery, ItemView, LimitQuery, Paging};
 const AT_ONCE: Duration = Duration::from_millis(500);
 
 /// Whether a command makes the machine use counters or items.
-pub(super) fn is_work(command: &Command) -> bool {
+pub(super) fn is_limit_or_item_command(command: &Command) -> bool {
     match &command.operation {
         Operation::Acquire(acquire) => acquire.parts.indirect().is_some(),
         other => matches!(other, Operation::Push { .. }),
@@ -29,26 +29,29 @@ pub(super) fn is_work(command: &Command) -> bool {
 impl History {
     /// How many more keys an entry with so many commands could have ended, if its events used `spent`.
     /// Counters and items use room without an event, which matters only if entries have little.
-    pub(super) fn room_after(&self, spent: usize, commands: usize) -> usize {
+    pub(super) fn remaining_budget(&self, spent: usize, commands: usize) -> usize {
         if self.has_work && self.limits.expiry_batch < EXPIRY_BATCH_MAX {
             return 0;
         }
         let batch = match self.machine.level() >= Level::SENDER_TIME {
-            true => self.limits.expiry_batch.min(keys_before(commands.min(1))),
+            true => self
+                .limits
+                .expiry_batch
+                .min(key_budget_for_commands(commands.min(1))),
             false => self.limits.expiry_batch,
         };
         batch.saturating_sub(spent)
     }
 
     /// The first answer to a command. Returns whether it is about a limit or an item.
-    pub(super) fn on_worked(
+    pub(super) fn on_work_answered(
         &mut self,
         case: &AnsweredCommand<'_>,
         beliefs: &LeaseValidityChecker,
         errors: &mut Violations,
         marks: &mut Marks,
     ) -> bool {
-        let slot = self.applied().next();
+        let slot = self.applied_slot().next();
         match (case.answer, &case.command.operation) {
             (Answer::LimitSet { is_new }, Operation::SetLimit { name, group, max }) => {
                 marks.sometimes(!is_new, Mark::MaximumChanged);
@@ -83,7 +86,7 @@ impl History {
                 let place = (case.command.zone, *fence);
                 self.locks.on_released(place, (false, 0), true, errors);
                 self.lateness.on_ended(place);
-                self.is_proved(case, *fence, beliefs, errors);
+                self.check_release_proof(case, *fence, beliefs, errors);
                 self.items.on_reported(*fence, *item, errors);
                 if let Answer::AttemptFailed { retry_ms, .. } = case.answer {
                     marks.hit(retry_ms.map_or(Mark::AttemptsUsedUp, |_| Mark::AttemptFailed));
@@ -116,7 +119,7 @@ impl History {
             (Refusal::Limited { limit, .. }, Operation::Acquire(acquire)) => {
                 marks.hit(Mark::Limited);
                 let pairs = acquire.parts.indirect();
-                pairs.is_some_and(|pairs| self.permits.applies(limit, &pairs.key))
+                pairs.is_some_and(|pairs| self.permits.is_valid_refusal(limit, &pairs.key))
             }
             (Refusal::NoItem, Operation::Acquire(acquire)) => acquire.parts.is_for_item(),
             (Refusal::NoSuchLimit, Operation::SetLimit { name, .. }) => {
@@ -132,7 +135,7 @@ impl History {
             (_, Operation::Confirm { .. }) => true,
             _ => false,
         };
-        let stands = !self.once.is_refused_first(command) || stands;
+        let stands = !self.once.is_first_refusal(command) || stands;
         errors.check(stands, "no refusal without its reason", || {
             format!("{command:?}: {refusal:?}")
         });
@@ -140,11 +143,11 @@ impl History {
 
     /// Notes what an event does to workers and to claims for limits. Call this before the event is
     /// recorded, because that forgets tickets.
-    pub(super) fn note_work(&mut self, event: &Event, marks: &mut Marks) {
+    pub(super) fn track_work_event(&mut self, event: &Event, marks: &mut Marks) {
         match event {
             Event::PassedOver { ticket } => {
                 let claim = self.tickets.get(ticket);
-                let is_work = claim.is_some_and(|claim| is_work(&claim.command));
+                let is_work = claim.is_some_and(|claim| is_limit_or_item_command(&claim.command));
                 marks.sometimes(is_work, Mark::WorkPassedOver);
             }
             Event::Lost { keys, .. } => {
@@ -153,7 +156,7 @@ impl History {
             }
             Event::Answered { answer, .. } | Event::Ended { answer, .. } => match answer {
                 Answer::Granted(grant) if !grant.replayed => {
-                    self.items.on_taken(grant.key());
+                    self.items.on_channel_taken(grant.key());
                     let waited = matches!(event, Event::Ended { .. });
                     let waited_for =
                         |kind| waited && grant.parts.iter().any(|it| it.key.kind() == kind);
@@ -163,7 +166,7 @@ impl History {
                     marks.sometimes(has_lock, Mark::LimitWithLock);
                 }
                 Answer::Refused(Refusal::Quota { .. } | Refusal::ZoneClosed) => {
-                    self.items.excuse_workers();
+                    self.items.stop_expecting_workers();
                 }
                 _ => {}
             },
@@ -185,20 +188,20 @@ impl History {
 
     fn items_left(&self) -> Vec<ItemView> {
         let (machine, now) = (&self.machine, self.stamp);
-        let items = machine.work_queues(now).flat_map(|(zone, queue)| {
+        let items = machine.work_queue_views(now).flat_map(|(zone, queue)| {
             let all = ItemQuery {
                 queue: queue.cursor(),
                 state: None,
                 paging: Paging::default(),
             };
-            query::items(machine, (zone, &all), &PermittedLocks::ALL, now).rows
+            query::item_page(machine, (zone, &all), &PermittedLocks::ALL, now).rows
         });
         items.collect()
     }
 
     /// The channels that are ready must get workers before the run ends.
     pub fn expect_workers(&mut self) {
-        let oldest = self.permits.oldest();
+        let oldest = self.permits.oldest_grant_time();
         if oldest.is_none_or(|since| self.stamp.since(since) < AT_ONCE) {
             let items = self.items_left();
             self.items.expect_workers(&items);
@@ -206,15 +209,15 @@ impl History {
     }
 
     /// Checks the permits and items that are left at the end of a run.
-    pub fn judge_work(&self, errors: &mut Violations, marks: &mut Marks) {
-        let limits = query::limits(
+    pub fn check_final_work(&self, errors: &mut Violations, marks: &mut Marks) {
+        let limits = query::limit_page(
             &self.machine,
             ZONE,
             &LimitQuery::default(),
             &PermittedLocks::ALL,
         );
         let limits = limits.expect("a list of all limits is never refused");
-        self.permits.judge(&limits.rows, errors, marks);
-        self.items.judge(&self.items_left(), errors, marks);
+        self.permits.check_final(&limits.rows, errors, marks);
+        self.items.check_final(&self.items_left(), errors, marks);
     }
 }

@@ -22,7 +22,7 @@ pub(super) struct MetadataLedger(BTreeMap<(ZoneId, Key), MetadataWrites>, MinFen
 type MinFences = BTreeMap<(ZoneId, Key), Fence>;
 
 impl MetadataLedger {
-    fn last(&self, zone: ZoneId, key: &Key) -> (Version, Tags) {
+    fn latest(&self, zone: ZoneId, key: &Key) -> (Version, Tags) {
         let all = self.0.get(&(zone, key.clone()));
         let last = all.and_then(|all| all.last());
         last.map_or_else(Default::default, |(_, version, taints)| {
@@ -30,12 +30,12 @@ impl MetadataLedger {
         })
     }
 
-    fn gate(&self, zone: ZoneId, key: &Key) -> Fence {
+    fn min_fence(&self, zone: ZoneId, key: &Key) -> Fence {
         let gate = self.1.get(&(zone, key.clone()));
         gate.copied().unwrap_or_default()
     }
 
-    fn at(&self, slot: Slot, zone: ZoneId, key: &Key) -> Version {
+    fn version_at(&self, slot: Slot, zone: ZoneId, key: &Key) -> Version {
         let all = self.0.get(&(zone, key.clone())).map_or(&[][..], |all| all);
         let known = all.partition_point(|(when, ..)| *when <= slot);
         known
@@ -46,22 +46,22 @@ impl MetadataLedger {
 
 impl History {
     /// A client wrote metadata on a lock.
-    pub(super) fn on_written(
+    pub(super) fn on_metadata_written(
         &mut self,
         command: &Command,
         write: &Write,
         version: Version,
         errors: &mut Violations,
     ) {
-        let (zone, slot) = (command.zone, self.applied().next());
-        let (before, taints) = self.cards.last(zone, &write.key);
+        let (zone, slot) = (command.zone, self.applied_slot().next());
+        let (before, taints) = self.cards.latest(zone, &write.key);
         let follows = write.expect.is_none_or(|expect| expect == before);
         errors.check(
             follows && version > before,
             "a write follows what its writer saw",
             || format!("{write:?} made {version} of {before}"),
         );
-        let has_it = |fence| self.locks.live(zone, fence).is_some();
+        let has_it = |fence| self.locks.live_grant(zone, fence).is_some();
         errors.check(
             write.fence.is_none_or(has_it),
             "only the holder writes with its token",
@@ -73,14 +73,14 @@ impl History {
     }
 
     /// A lock's lowest accepted fence was raised, or removed.
-    pub(super) fn on_passed(
+    pub(super) fn on_min_fence_changed(
         &mut self,
         (zone, key): (ZoneId, &Key),
         fence: Option<Fence>,
         gate: Fence,
         errors: &mut Violations,
     ) {
-        let before = self.cards.gate(zone, key);
+        let before = self.cards.min_fence(zone, key);
         let is_right = gate == fence.unwrap_or_default() && fence.is_none_or(|_| gate >= before);
         errors.check(is_right, "no fence passes after a higher one", || {
             format!("{key}: {fence:?} made it {gate}, after {before}")
@@ -89,9 +89,14 @@ impl History {
     }
 
     /// A claim was granted or queued. Checks that no taint keeps it out.
-    pub(super) fn is_let_in(&self, command: &Command, acquire: &Acquire, errors: &mut Violations) {
+    pub(super) fn check_taints(
+        &self,
+        command: &Command,
+        acquire: &Acquire,
+        errors: &mut Violations,
+    ) {
         self.rights.on_served(self.stamp, command, errors);
-        let is_open = self.is_open(command.zone, acquire);
+        let is_open = self.is_tolerated(command.zone, acquire);
         errors.check(
             is_open,
             "no claim gets a lock that is tainted for it",
@@ -101,10 +106,10 @@ impl History {
 
     /// Whether the claim tolerates the taints of its locks: of all, or of at least one if it is for
     /// any of them.
-    fn is_open(&self, zone: ZoneId, acquire: &Acquire) -> bool {
+    fn is_tolerated(&self, zone: ZoneId, acquire: &Acquire) -> bool {
         let mut parts = acquire.parts.iter();
         let is_open = |key: &Key| {
-            let (_, taints) = self.cards.last(zone, key);
+            let (_, taints) = self.cards.latest(zone, key);
             let tolerated = acquire.tolerates.pairs();
             taints.pairs().iter().all(|taint| tolerated.contains(taint))
         };
@@ -116,29 +121,29 @@ impl History {
     }
 
     /// A claim or a write was refused because of what is written on a lock.
-    pub(super) fn note_card(
+    pub(super) fn check_metadata_refusal(
         &mut self,
         command: &Command,
         refusal: &Refusal,
         errors: &mut Violations,
         marks: &mut Marks,
     ) {
-        if !self.once.is_refused_first(command) {
+        if !self.once.is_first_refusal(command) {
             return;
         }
         let is_so = match (refusal, &command.operation) {
             (Refusal::Tainted { .. }, Operation::Acquire(acquire)) => {
                 marks.hit(Mark::Tainted);
-                !self.is_open(command.zone, acquire)
+                !self.is_tolerated(command.zone, acquire)
             }
             (Refusal::VersionMoved { now }, Operation::Write(write)) => {
                 marks.hit(Mark::VersionMoved);
-                let (last, _) = self.cards.last(command.zone, &write.key);
+                let (last, _) = self.cards.latest(command.zone, &write.key);
                 *now == last && write.expect.is_some_and(|expect| expect != last)
             }
             (Refusal::FenceBehind { gate }, Operation::Pass { key, fence }) => {
                 marks.hit(Mark::LateAtTheGate);
-                let last = self.cards.gate(command.zone, key);
+                let last = self.cards.min_fence(command.zone, key);
                 *gate == last && fence.is_some_and(|fence| fence < last)
             }
             _ => false,
@@ -149,8 +154,14 @@ impl History {
     }
 
     /// A client read a lock at this position of the log.
-    pub fn on_card_read(&self, slot: Slot, zone: ZoneId, view: &LockView, errors: &mut Violations) {
-        let written = self.cards.at(slot, zone, &view.key);
+    pub fn check_metadata_read(
+        &self,
+        slot: Slot,
+        zone: ZoneId,
+        view: &LockView,
+        errors: &mut Violations,
+    ) {
+        let written = self.cards.version_at(slot, zone, &view.key);
         let card = view.card.as_ref();
         let told = card.map_or(Version::default(), |card| card.version);
         errors.check(told == written, "a read tells what the log says", || {

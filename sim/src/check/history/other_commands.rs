@@ -8,7 +8,7 @@ use tenure_core::protocol::command::Operation;
 
 impl History {
     /// An operator changed a lock or session, or a client wrote metadata on a lock.
-    pub(super) fn on_operated(
+    pub(super) fn on_other_command(
         &mut self,
         case: &AnsweredCommand<'_>,
         errors: &mut Violations,
@@ -18,10 +18,10 @@ impl History {
         match (case.answer, &command.operation) {
             (Answer::Written { version }, Operation::Write(write)) => {
                 marks.hit(Mark::Written);
-                self.on_written(command, write, *version, errors);
+                self.on_metadata_written(command, write, *version, errors);
             }
             (Answer::Passed { gate }, Operation::Pass { key, fence }) => {
-                self.on_passed((command.zone, key), *fence, *gate, errors);
+                self.on_min_fence_changed((command.zone, key), *fence, *gate, errors);
             }
             (Answer::Resized { capacity }, Operation::Resize { key, .. }) => {
                 marks.hit(Mark::Resized);
@@ -29,13 +29,13 @@ impl History {
             }
             (Answer::Forced { fence, hard, .. }, Operation::Force(force)) => {
                 marks.sometimes(*hard, Mark::Forced);
-                self.on_forced(command.zone, force, (*fence, *hard), errors);
+                self.on_force_answered(command.zone, force, (*fence, *hard), errors);
             }
             (Answer::Killed { session, .. }, Operation::Kill(kill)) => {
                 marks.hit(Mark::Killed);
                 self.on_kill_answered(kill, *session, errors);
             }
-            (answer, asked) => errors.broken(
+            (answer, asked) => errors.record(
                 "an answer is one to what was asked",
                 format!("{asked:?}: {answer:?}"),
             ),

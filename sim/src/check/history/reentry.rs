@@ -3,7 +3,7 @@
 use super::super::Violations;
 use super::super::locks::{LiveGrant, compatible};
 use super::History;
-use super::convert::converts;
+use super::convert::converted_fence;
 use crate::run::coverage::{Mark, Marks};
 use tenure_core::base::ids::Fence;
 use tenure_core::protocol::answer::{Blocker, Event, Grant, Loss, Refusal};
@@ -21,7 +21,7 @@ const MODES: [Mode; 6] = [
 
 /// Whether `held` covers `asked`: each key, in a mode that excludes every mode that the asked one
 /// excludes.
-pub(super) fn is_within(asked: &LockSet, held: &LockSet) -> bool {
+pub(super) fn is_covered_by(asked: &LockSet, held: &LockSet) -> bool {
     let has = |part: &Part| {
         let mine = held.of(&part.key);
         mine.is_some_and(|mine| {
@@ -34,11 +34,11 @@ pub(super) fn is_within(asked: &LockSet, held: &LockSet) -> bool {
 
 impl History {
     /// How much of an entry's work limit an event uses, in keys.
-    pub(super) fn room_of(&self, event: &Event) -> usize {
+    pub(super) fn budget_cost(&self, event: &Event) -> usize {
         match event {
             Event::Offered { ticket }
             | Event::PassedOver { ticket }
-            | Event::Ended { ticket, .. } => self.order.keys_of(*ticket),
+            | Event::Ended { ticket, .. } => self.order.key_count(*ticket),
             // Grants that an operator takes do not count towards the limit.
             Event::Lost {
                 loss: Loss::Forced(_),
@@ -52,12 +52,12 @@ impl History {
 
     /// Whether a grant is already known and has not ended.
     pub(super) fn is_known(&self, grant: &Grant) -> bool {
-        self.locks.live(grant.zone, grant.fence).is_some()
+        self.locks.live_grant(grant.zone, grant.fence).is_some()
     }
 
     /// The re-entrant grant by which the session of a re-entrant claim already holds some of its
     /// locks.
-    pub(super) fn entered_by(&self, command: &Command) -> Option<&LiveGrant> {
+    pub(super) fn reentered_grant(&self, command: &Command) -> Option<&LiveGrant> {
         let (Operation::Acquire(acquire), RetryIdentity::Session { id, .. }) =
             (&command.operation, command.client)
         else {
@@ -68,9 +68,9 @@ impl History {
             let fences = self.locks.holders(command.zone, &part.key);
             let mut of = fences
                 .into_iter()
-                .filter_map(|fence| self.locks.live(command.zone, fence));
+                .filter_map(|fence| self.locks.live_grant(command.zone, fence));
             of.find(|live| {
-                let is_over = self.locks.is_over(live, self.stamp);
+                let is_over = self.locks.is_past_revocation(live, self.stamp);
                 live.session == Some(id) && live.entered > 0 && !is_over
             })
         });
@@ -78,39 +78,44 @@ impl History {
     }
 
     /// A claim was answered with an existing grant.
-    pub(super) fn on_entered(&mut self, command: &Command, grant: &Grant, errors: &mut Violations) {
+    pub(super) fn on_reentered(
+        &mut self,
+        command: &Command,
+        grant: &Grant,
+        errors: &mut Violations,
+    ) {
         let Operation::Acquire(acquire) = &command.operation else {
             return;
         };
-        let live = self.entered_by(command);
+        let live = self.reentered_grant(command);
         let may = live.is_some_and(|live| {
             let is_it = live.session == grant.session && live.parts == grant.parts;
-            is_it && is_within(&acquire.parts, &live.parts) && grant.entered == live.entered + 1
+            is_it && is_covered_by(&acquire.parts, &live.parts) && grant.entered == live.entered + 1
         });
         errors.check(
             may,
             "only the session itself enters, once for each claim",
             || format!("{command:?} was granted {grant:?} beside {live:?}"),
         );
-        self.locks.on_entered(grant);
+        self.locks.on_reentered(grant);
     }
 
     /// A claim waits, or is refused because a lock is held. Checks that its own session does not
     /// hold the lock by a re-entrant grant.
-    pub(super) fn waits_for_another(
+    pub(super) fn check_no_self_wait(
         &self,
         command: &Command,
         acquire: &Acquire,
         errors: &mut Violations,
     ) {
-        let own = self.entered_by(command);
+        let own = self.reentered_grant(command);
         errors.check(own.is_none(), "a session never waits for itself", || {
             format!("{acquire:?} beside {own:?}")
         });
     }
 
     /// A re-entrant claim was refused because of what its session holds.
-    pub(super) fn note_entries(
+    pub(super) fn check_reentry_refusal(
         &self,
         command: &Command,
         refusal: &Refusal,
@@ -121,9 +126,11 @@ impl History {
             return;
         }
         marks.hit(Mark::NotCovered);
-        let live = self.entered_by(command);
+        let live = self.reentered_grant(command);
         let is_so = match (&command.operation, live) {
-            (Operation::Acquire(acquire), Some(live)) => !is_within(&acquire.parts, &live.parts),
+            (Operation::Acquire(acquire), Some(live)) => {
+                !is_covered_by(&acquire.parts, &live.parts)
+            }
             (_, _) => false,
         };
         errors.check(is_so, "no refusal without its reason", || {
@@ -133,7 +140,7 @@ impl History {
 
     /// A claim was refused because its session would wait for itself. Checks that the reported
     /// circle ends at that session, and that the holders in it exist.
-    pub(super) fn note_cycle(
+    pub(super) fn check_deadlock_refusal(
         &self,
         command: &Command,
         by: &[Blocker],
@@ -150,13 +157,13 @@ impl History {
         // Other claims may wait for a claim with a priority or for a conversion, even if that has
         // no session.
         let is_urgent = matches!(&command.operation, Operation::Acquire(acquire) if acquire.priority > 0)
-            || converts(command).is_some();
+            || converted_fence(command).is_some();
         errors.check(
             session.is_some() || is_urgent,
             "only a session that others wait for can wait for itself",
             || format!("{command:?}"),
         );
-        let live = |blocker: &Blocker| self.locks.live(command.zone, blocker.fence);
+        let live = |blocker: &Blocker| self.locks.live_grant(command.zone, blocker.fence);
         let all_live = by
             .iter()
             .all(|blocker| waits(blocker) || live(blocker).is_some());

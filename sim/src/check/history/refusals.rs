@@ -24,45 +24,47 @@ impl History {
                 marks.hit(Mark::HeldRefusal);
                 marks.sometimes(by.iter().any(|one| one.delay_ms.is_some()), Mark::KeptOut);
                 if let Operation::Acquire(acquire) = &command.operation
-                    && self.once.is_refused_first(command)
+                    && self.once.is_first_refusal(command)
                 {
-                    self.waits_for_another(command, acquire, errors);
+                    self.check_no_self_wait(command, acquire, errors);
                 }
             }
             Refusal::WaitTimeout { .. } => marks.hit(Mark::WaitTimeout),
-            Refusal::Quota { what } => self.note_full(command, *what, errors, marks),
+            Refusal::Quota { what } => self.check_full_refusal(command, *what, errors, marks),
             Refusal::RequestIdReused | Refusal::Invalid { .. } | Refusal::UserFull(_) => {
-                errors.broken("no refusal without its reason", format!("{refusal:?}"));
+                errors.record("no refusal without its reason", format!("{refusal:?}"));
             }
-            Refusal::ZoneClosed => self.note_closed(command, errors, marks),
+            Refusal::ZoneClosed => self.check_closed_refusal(command, errors, marks),
             Refusal::HasCapacity { capacity } => {
                 marks.hit(Mark::HasCapacity);
-                if self.once.is_refused_first(command) {
-                    self.is_of_capacity(command, *capacity, errors);
+                if self.once.is_first_refusal(command) {
+                    self.check_capacity(command, *capacity, errors);
                 }
             }
             Refusal::NoPermits => marks.hit(Mark::NoPermits),
             Refusal::NotCovered { .. } => {
-                if self.once.is_refused_first(command) {
-                    self.note_entries(command, refusal, errors, marks);
+                if self.once.is_first_refusal(command) {
+                    self.check_reentry_refusal(command, refusal, errors, marks);
                 }
             }
             Refusal::FenceChanged { by } => {
-                if self.once.is_refused_first(command) {
-                    self.note_changed(command, by, errors, marks);
+                if self.once.is_first_refusal(command) {
+                    self.check_changed_refusal(command, by, errors, marks);
                 }
             }
             Refusal::Deadlock { by } => {
-                if self.once.is_refused_first(command) {
-                    self.note_cycle(command, by, errors, marks);
+                if self.once.is_first_refusal(command) {
+                    self.check_deadlock_refusal(command, by, errors, marks);
                 }
             }
             Refusal::Tainted { .. }
             | Refusal::VersionMoved { .. }
             | Refusal::FenceBehind { .. } => {
-                self.note_card(command, refusal, errors, marks);
+                self.check_metadata_refusal(command, refusal, errors, marks);
             }
-            Refusal::UpgradeDeadlock { by } => self.note_upgrade(command, by, errors, marks),
+            Refusal::UpgradeDeadlock { by } => {
+                self.check_upgrade_refusal(command, by, errors, marks)
+            }
             Refusal::SearchLimit => marks.hit(Mark::SearchLimit),
             Refusal::SessionBusy => marks.hit(Mark::SessionBusy),
             Refusal::NotHeld => marks.hit(Mark::NotHeld),
@@ -92,7 +94,7 @@ impl History {
     }
 
     /// A command was refused because a table is full.
-    fn note_full(
+    fn check_full_refusal(
         &mut self,
         command: &Command,
         what: Table,
@@ -102,14 +104,14 @@ impl History {
         marks.hit(Mark::QuotaRefused);
         marks.sometimes(what == Table::Entries, Mark::EntriesFull);
         marks.sometimes(what == Table::QueueItems, Mark::QueueFull);
-        let stands = !self.once.is_refused_first(command) || self.is_full(command, what);
+        let stands = !self.once.is_first_refusal(command) || self.is_full(command, what);
         errors.check(stands, "no refusal without its reason", || {
             format!("{what} are not full")
         });
     }
 
     /// Checks that a lock of the command has this capacity.
-    fn is_of_capacity(&self, command: &Command, capacity: u32, errors: &mut Violations) {
+    fn check_capacity(&self, command: &Command, capacity: u32, errors: &mut Violations) {
         let is_so = match &command.operation {
             Operation::Acquire(Acquire { parts, .. })
             | Operation::Convert(Convert { parts, .. }) => {
@@ -125,7 +127,7 @@ impl History {
     /// Whether a table is full, by the checkers' own counts. They count neither remembered answers nor
     /// the counters of limits: if their table is tiny, a refusal for too many of them is believed.
     fn is_full(&self, command: &Command, table: Table) -> bool {
-        let (limits, waiting) = (&self.limits, self.order.waiting());
+        let (limits, waiting) = (&self.limits, self.order.entry_count());
         let more = match &command.operation {
             Operation::Acquire(acquire) => acquire.parts.count(),
             _ => 1,
@@ -134,15 +136,15 @@ impl History {
             Table::Locks if self.has_work => limits.locks < Limits::default().locks,
             Table::Tickets if self.has_work => limits.tickets < Limits::default().tickets,
             Table::Locks => {
-                let held = self.locks.standing() + self.locks.unsaid();
+                let held = self.locks.occupied_keys() + self.locks.pending_cleanup_keys();
                 held + waiting + more > limits.locks
             }
             Table::Tickets => waiting + more > limits.tickets,
-            Table::Sessions => self.locks.sessions() >= limits.sessions,
+            Table::Sessions => self.locks.session_count() >= limits.sessions,
             Table::Answers => limits.answers < DEDUPE_MAX,
             Table::QueueItems => match &command.operation {
                 Operation::Push { channel, .. } => {
-                    self.items.most_in(channel.queue()) >= limits.queue_items
+                    self.items.max_items_in(channel.queue()) >= limits.queue_items
                 }
                 _ => false,
             },
@@ -155,12 +157,12 @@ impl History {
             | Table::Selectors => false,
             Table::Taken => match &command.operation {
                 Operation::Force(force) => {
-                    let taken = self.locks.taken_beside(command.zone, force.fence);
+                    let taken = self.locks.forced_in_session(command.zone, force.fence);
                     taken.is_some_and(|taken| taken >= limits.taken)
                 }
                 _ => false,
             },
-            Table::Entries => match (self.entered_by(command), &command.operation) {
+            Table::Entries => match (self.reentered_grant(command), &command.operation) {
                 (Some(live), Operation::Acquire(_)) => live.entered >= limits.entries,
                 (Some(_) | None, _) => false,
             },
@@ -190,14 +192,14 @@ impl History {
         match answer {
             Answer::Configured { mark } if mark.change > last => {
                 marks.hit(Mark::Configured);
-                if let Some(mark) = operation(&configure.change) {
+                if let Some(mark) = mark_for_change(&configure.change) {
                     marks.hit(mark);
                 }
                 let is_next = configure.expect == last;
                 errors.check(is_next, "a change follows the state that was seen", detail);
                 self.configured = mark.change;
-                let shared = self.machine.shared();
-                self.closed.on_changed(shared, &configure.change);
+                let shared = self.machine.shared_config();
+                self.closed.on_config_changed(shared, &configure.change);
                 self.changes.push(AppliedConfigChange {
                     expect: configure.expect,
                     by: by.into_owned(),
@@ -215,7 +217,7 @@ impl History {
                 let is_late = configure.expect != last && now.change == last;
                 errors.check(is_late, "only a late change is refused as late", detail);
                 // The machine forgets old changes.
-                let history = self.machine.shared().history();
+                let history = self.machine.shared_config().history();
                 let mut marks = history.map(|past| past.mark.change);
                 let is_known = marks.any(|change| change == configure.expect);
                 let is_told = made.is_none() || !is_known;
@@ -228,13 +230,13 @@ impl History {
             }
             // The command reached the log after its deadline.
             Answer::Refused(Refusal::Outdated) => marks.hit(Mark::CameTooLate),
-            _ => errors.broken("a change is made or refused", detail()),
+            _ => errors.record("a change is made or refused", detail()),
         }
     }
 }
 
 /// The mark of an operator's change, if it has one.
-const fn operation(change: &Change) -> Option<Mark> {
+const fn mark_for_change(change: &Change) -> Option<Mark> {
     match change {
         Change::Add(_) => Some(Mark::Adds),
         Change::Remove { .. } => Some(Mark::Removes),

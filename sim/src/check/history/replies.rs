@@ -11,8 +11,13 @@ use tenure_core::protocol::answer::{Answer, Event, Refusal};
 
 impl History {
     /// Checks that the configuration of a server is one that the log produced.
-    pub fn on_mark(&self, index: usize, mark: config::ConfigVersion, errors: &mut Violations) {
-        let standing = self.machine.shared().relation_of(mark);
+    pub fn check_config_version(
+        &self,
+        index: usize,
+        mark: config::ConfigVersion,
+        errors: &mut Violations,
+    ) {
+        let standing = self.machine.shared_config().relation_of(mark);
         let is_known = matches!(standing, ConfigRelation::Same | ConfigRelation::Behind);
         errors.check(
             is_known,
@@ -23,23 +28,27 @@ impl History {
 
     /// Checks the machine of a server. Every machine must have the same configuration and time as
     /// the log, and a full one also the same rolling digest.
-    pub fn on_machine(&self, server: usize, machine: &Machine, errors: &mut Violations) {
+    pub fn check_machine(&self, server: usize, machine: &Machine, errors: &mut Violations) {
         let slot = machine.applied();
         let Some(index) = slot.get().checked_sub(1) else {
             return;
         };
         let Some(mine) = self.slots.get(index as usize) else {
-            errors.broken(
+            errors.record(
                 "applied only what is chosen",
                 format!("server {} applied {slot}", server + 1),
             );
             return;
         };
         let detail = || format!("server {} at slot {slot}", server + 1);
-        let is_full = machine.form() == StateScope::Full;
+        let is_full = machine.scope() == StateScope::Full;
         let is_same = !is_full || mine.digest == machine.digest();
         errors.check(is_same, "equal logs give equal digests", detail);
-        let known = (machine.shared().mark(), machine.stamp(), machine.started());
+        let known = (
+            machine.shared_config().version(),
+            machine.stamp(),
+            machine.last_leader_start(),
+        );
         let is_same = known == (mine.mark, mine.stamp, mine.started);
         errors.check(is_same, "equal logs give equal configurations", detail);
     }
@@ -55,7 +64,7 @@ impl History {
         self.reads.answered = self.reads.answered.max(slot);
         let index = slot.get().saturating_sub(1) as usize;
         let Some(applied) = self.slots.get(index) else {
-            errors.broken(
+            errors.record(
                 "nothing is acknowledged before it is chosen",
                 format!("slot {slot}"),
             );
@@ -82,14 +91,14 @@ impl History {
                 applied.events
             )
         });
-        self.grants.on_told(slot, answer, errors);
+        self.grants.on_reply(slot, answer, errors);
         if let Answer::Granted(grant) = answer {
-            self.static_grants.on_told(grant);
+            self.static_grants.on_delivered(grant);
         }
     }
 
     /// A leader proposes at agreed time `stamp`, which must not be ahead of true time.
-    pub fn on_stamp(&mut self, stamp: ClusterTime, errors: &mut Violations) {
+    pub fn check_stamp(&mut self, stamp: ClusterTime, errors: &mut Violations) {
         self.deadlines.on_proposed(stamp, errors.now);
         let drift_ppm = DRIFT_PPM_MAX.unsigned_abs();
         let (began, base) = *self.first.get_or_insert((errors.now, stamp));

@@ -17,7 +17,7 @@ const SOON: Duration = Duration::from_secs(2);
 
 impl History {
     /// For how long a lock has been free in agreed time, counted from `since` at the earliest.
-    pub fn free_for(&self, zone: ZoneId, key: &Key, since: Slot) -> Duration {
+    pub fn free_duration(&self, zone: ZoneId, key: &Key, since: Slot) -> Duration {
         let free = self.reads.free_since(zone, key);
         free.map_or(Duration::ZERO, |free| {
             self.stamp.since(self.stamp_at(free.max(since)))
@@ -31,15 +31,15 @@ impl History {
 
     /// Checks that nothing is left of claims without a key whose clients disconnected before the
     /// answer.
-    pub fn judge_owners(&self, errors: &mut Violations) {
+    pub fn check_no_orphans(&self, errors: &mut Violations) {
         let is_late = |holder| {
-            let gone = self.callers.gone_at(holder);
+            let gone = self.callers.disconnected_at(holder);
             gone.is_some_and(|gone| self.stamp.since(self.stamp_at(gone)) > SOON)
         };
         let owners = self
             .owners
             .iter()
-            .filter(|(place, _)| self.locks.live(place.0, place.1).is_some());
+            .filter(|(place, _)| self.locks.live_grant(place.0, place.1).is_some());
         let mut late = owners.filter(|(_, holder)| is_late(holder));
         let first = late.next();
         errors.check(
@@ -50,7 +50,7 @@ impl History {
     }
 
     /// Shows the commands and answers of an entry to the checker of static grants.
-    pub(super) fn note_static(
+    pub(super) fn track_static_grants(
         &mut self,
         commands: &BTreeMap<CommandId, Command>,
         events: &[Event],
@@ -79,7 +79,7 @@ impl History {
 
     /// Remembers the holder of a grant that a server may have to give back: the claim had no key, or
     /// its user may have lost the right while it waited.
-    pub(super) fn note_anonymous(&mut self, command: &Command, grant: &Grant) {
+    pub(super) fn track_returnable_grant(&mut self, command: &Command, grant: &Grant) {
         if command.client == RetryIdentity::None || !command.principal.is_empty() {
             self.owners
                 .insert((grant.zone, grant.fence), grant.holder.clone());

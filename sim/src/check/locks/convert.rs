@@ -7,18 +7,18 @@ use tenure_core::protocol::answer::Grant;
 use tenure_core::protocol::lock_set::{LockSet, Part};
 
 /// These locks, with the mode of one replaced by that of `part`.
-pub fn converted(parts: &LockSet, part: &Part) -> LockSet {
+pub fn with_converted_part(parts: &LockSet, part: &Part) -> LockSet {
     let change = |old: &Part| if old.key == part.key { part } else { old }.clone();
     LockSet::new(parts.iter().map(change).collect()).unwrap_or_else(|_| parts.clone())
 }
 
 impl LockChecker {
     /// A grant was converted to weaker modes.
-    pub fn on_less(&mut self, place: (ZoneId, Fence), to: &LockSet) {
+    pub fn on_downgraded(&mut self, place: (ZoneId, Fence), to: &LockSet) {
         if let Some(live) = self.live.get_mut(&place) {
-            live.parts = to
-                .iter()
-                .fold(live.parts.clone(), |all, part| converted(&all, part));
+            live.parts = to.iter().fold(live.parts.clone(), |all, part| {
+                with_converted_part(&all, part)
+            });
         }
     }
 
@@ -32,7 +32,7 @@ impl LockChecker {
         errors: &mut Violations,
     ) {
         let Some(was) = self.live.remove(&(zone, old)) else {
-            errors.broken("only what stands is converted", format!("fence {old}"));
+            errors.record("only what stands is converted", format!("fence {old}"));
             return;
         };
         self.on_grant(grant, stamp, at_once, errors);

@@ -15,11 +15,13 @@ impl LockChecker {
         errors: &mut Violations,
     ) {
         let Some(live) = self.live.get_mut(&(command.zone, fence)) else {
-            errors.broken("only what stands is renewed", format!("fence {fence}"));
+            errors.record("only what stands is renewed", format!("fence {fence}"));
             return;
         };
         let (grace, before) = (self.grace, self.before);
-        let is_alive = live.deadline.is_none_or(|at| grace.end(at) > before);
+        let is_alive = live
+            .deadline
+            .is_none_or(|at| grace.extend_deadline(at) > before);
         errors.check(is_alive, "what has ended is not renewed", || {
             format!("fence {fence}, {live:?}, renewed after {before:?}")
         });

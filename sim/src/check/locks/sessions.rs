@@ -13,7 +13,7 @@ impl LockChecker {
         errors: &mut Violations,
     ) {
         let known = self.sessions.remove(&session);
-        let due = known.is_some_and(|known| stamp >= self.grace.end(known.deadline));
+        let due = known.is_some_and(|known| stamp >= self.grace.extend_deadline(known.deadline));
         errors.check(due, "no session ends early in agreed time", || {
             format!("session {session} at {stamp:?}")
         });

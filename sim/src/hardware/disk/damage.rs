@@ -7,7 +7,7 @@ use tenure_core::wal::ATOM_BYTES;
 
 impl Disk {
     /// An image of the durable content, like a backup.
-    pub fn stored(&self) -> Self {
+    pub fn durable_copy(&self) -> Self {
         let mut image = self.clone();
         let (mut rand, mut marks) = (Rand::stream(0, "image"), Marks::default());
         image.crash(CrashMode::Lost, &mut rand, &mut marks);

@@ -20,12 +20,12 @@ pub struct FolderSync(BTreeMap<SnapshotId, u64>);
 
 impl Folder {
     /// Gives a file a name.
-    pub fn name(&mut self, id: SnapshotId, file: u64) {
+    pub fn link(&mut self, id: SnapshotId, file: u64) {
         self.cache.insert(id, file);
     }
 
     /// Removes a name.
-    pub fn unname(&mut self, id: SnapshotId) {
+    pub fn unlink(&mut self, id: SnapshotId) {
         self.cache.remove(&id);
     }
 
@@ -35,7 +35,7 @@ impl Folder {
     }
 
     /// The file that has this name durably.
-    pub fn image(&self, id: SnapshotId) -> Option<u64> {
+    pub fn durable_file(&self, id: SnapshotId) -> Option<u64> {
         self.durable.get(&id).copied()
     }
 
@@ -50,7 +50,7 @@ impl Folder {
     }
 
     /// Whether a process sees a name of this file, or a crash may bring one back.
-    pub fn knows(&self, file: u64) -> bool {
+    pub fn may_have_name(&self, file: u64) -> bool {
         let mut files = self.cache.values().chain(self.durable.values());
         files.any(|known| *known == file)
     }
@@ -64,7 +64,7 @@ impl Folder {
             if new == old {
                 continue;
             }
-            let keep = fate.keeps(rand);
+            let keep = fate.draw_survival(rand);
             marks.sometimes(!keep && new.is_some(), Mark::NameLost);
             marks.sometimes(keep && new.is_some(), Mark::NameKept);
             if keep {

@@ -70,7 +70,7 @@ impl Link {
     }
 
     /// Whether the link loses this kind of message.
-    pub(super) const fn loses(&self, message: &Message) -> bool {
+    pub(super) const fn is_dropping(&self, message: &Message) -> bool {
         match self.loss {
             Some(LostMessageKind::Prepares) => matches!(message, Message::Prepare { .. }),
             Some(LostMessageKind::Accepts) => matches!(message, Message::Accept { .. }),
@@ -87,7 +87,7 @@ impl Link {
     }
 
     /// When the link has sent a frame of so many bytes, after all earlier ones.
-    pub(super) fn carry(&mut self, now: Nanos, bytes: usize, marks: &mut Marks) -> Nanos {
+    pub(super) fn transmit(&mut self, now: Nanos, bytes: usize, marks: &mut Marks) -> Nanos {
         if self.bytes_per_s == 0 {
             return now;
         }
@@ -98,14 +98,14 @@ impl Link {
     }
 
     /// Whether more than `bytes_max` bytes wait for the link already.
-    pub(super) fn is_stuffed(&self, now: Nanos, bytes_max: u64) -> bool {
+    pub(super) fn is_congested(&self, now: Nanos, bytes_max: u64) -> bool {
         let waits = self.free_at.saturating_sub(now);
         u128::from(waits) * u128::from(self.bytes_per_s)
             > u128::from(bytes_max) * u128::from(SECOND)
     }
 
     /// When a frame arrives that would arrive at `at` without a clog or a slow receiver.
-    pub(super) fn held_back(&mut self, now: Nanos, at: Nanos, marks: &mut Marks) -> Nanos {
+    pub(super) fn delayed_arrival(&mut self, now: Nanos, at: Nanos, marks: &mut Marks) -> Nanos {
         let mut at = at;
         if let Some((from, until)) = self.clogged
             && (from..until).contains(&now)
@@ -123,21 +123,20 @@ impl Link {
         at
     }
 
-    pub(super) fn arrives(&mut self, at: Nanos) {
+    pub(super) fn record_arrival(&mut self, at: Nanos) {
         self.last_arrival = self.last_arrival.max(at);
         let place = self.under_way.partition_point(|other| *other <= at);
         self.under_way.insert(place, at);
     }
 
-    /// Remembers a frame for a replay.
-    pub(super) fn remember(&mut self, frame: Frame) {
+    pub(super) fn store_for_replay(&mut self, frame: Frame) {
         if self.old.len() == OLD_MAX {
             self.old.pop_front();
         }
         self.old.push_back(frame);
     }
 
-    pub(super) fn old(&self, draw: usize) -> Option<&Frame> {
+    pub(super) fn frame_to_replay(&self, draw: usize) -> Option<&Frame> {
         self.old.get(draw.checked_rem(self.old.len())?)
     }
 }

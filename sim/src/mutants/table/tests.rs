@@ -20,7 +20,7 @@ fn a_line_is_read_as_it_was_written() {
         ..verdict()
     };
     for verdict in [verdict(), lives] {
-        assert_eq!(Verdict::parse(&verdict.line()), Some(verdict));
+        assert_eq!(Verdict::parse(&verdict.to_line()), Some(verdict));
     }
     let old = Verdict::parse("08-x\t0000000000000001\ta law\t0x1\t0.1");
     assert_eq!(old.map(|old| old.commit), Some(String::new()));

@@ -24,9 +24,9 @@ fn changed(old: &str, new: &str) -> Vec<(String, String, String)> {
 
 #[test]
 fn functions_are_found_between_strings_and_comments() {
-    let names: Vec<&str> = functions(OLD).iter().map(|found| found.name).collect();
+    let names: Vec<&str> = find_functions(OLD).iter().map(|found| found.name).collect();
     assert_eq!(names, ["one", "two"]);
-    let two = &functions(OLD)[1];
+    let two = &find_functions(OLD)[1];
     assert_eq!(
         &OLD[two.body.clone()],
         " fn inner() {} inner(); [self.field, 2] "
@@ -36,20 +36,20 @@ fn functions_are_found_between_strings_and_comments() {
 #[test]
 fn each_body_has_its_number() {
     let mut loom = MutantSchema::default();
-    assert!(loom.take(7, &changed("f(1)", "f(3)")));
-    assert!(loom.take(9, &changed("f(1)", "f(4)")));
+    assert!(loom.try_add_mutant(7, &changed("f(1)", "f(3)")));
+    assert!(loom.try_add_mutant(9, &changed("f(1)", "f(4)")));
     let woven = loom.weave("core/a.rs", OLD);
     assert!(woven.contains("pub fn one<'a>"), "{woven}");
     assert!(woven.contains("match crate::mutant() {\n7 => {"), "{woven}");
     assert!(woven.contains("f(3)") && woven.contains("f(4)") && woven.contains("f(1)"));
-    assert_eq!(functions(&woven).len(), 2, "{woven}");
+    assert_eq!(find_functions(&woven).len(), 2, "{woven}");
     assert_eq!(loom.weave("core/b.rs", "fn b() {}"), "fn b() {}");
 }
 
 #[test]
 fn what_changes_more_than_bodies_is_not_woven() {
     let mut loom = MutantSchema::default();
-    assert!(!loom.take(1, &changed("field: u8 }", "field: u16 }")));
-    assert!(!loom.take(2, &changed("fn two(self)", "fn two(&self)")));
-    assert_eq!(loom.names().count(), 0);
+    assert!(!loom.try_add_mutant(1, &changed("field: u8 }", "field: u16 }")));
+    assert!(!loom.try_add_mutant(2, &changed("fn two(self)", "fn two(&self)")));
+    assert_eq!(loom.changed_files().count(), 0);
 }

@@ -15,7 +15,7 @@ fn ddmin_leaves_only_what_is_needed() {
 
 /// A short run with a condition that is too strict, so that there is something to reduce: leases
 /// must end in true time although leaders crash all the time.
-fn a_case_that_fails() -> RunCase {
+fn failing_case() -> RunCase {
     let case = (1..1_000).map(|seed| {
         let mut case = RunCase::draw(Scenario::Lite, seed);
         let plan = &mut case.plan;
@@ -38,10 +38,10 @@ fn a_case_that_fails() -> RunCase {
 
 #[test]
 fn a_run_that_fails_gets_smaller_and_fails_again_from_its_file() {
-    let case = a_case_that_fails();
-    let before = (case.plan.faults.len(), case.wishes());
+    let case = failing_case();
+    let before = (case.plan.faults.len(), case.decision_count());
     let small = shrink(case, Duration::from_secs(5)).expect("it fails");
-    let after = (small.case.plan.faults.len(), small.case.wishes());
+    let after = (small.case.plan.faults.len(), small.case.decision_count());
     // The machine's speed decides how small the run gets in that time.
     let is_smaller = after.0 + after.1 < before.0 + before.1;
     assert!(is_smaller, "{before:?} to {after:?}");

@@ -8,7 +8,7 @@ use tenure_core::base::ids::{Fence, ZoneId};
 use tenure_core::config::PermittedLocks;
 use tenure_core::machine::Machine;
 use tenure_core::protocol::key::Key;
-use tenure_core::query::{ItemQuery, Paging, inspect, items, verify};
+use tenure_core::query::{ItemQuery, Paging, inspect, item_page, verify};
 
 const ZONE: ZoneId = ZoneId::new(0);
 
@@ -21,8 +21,11 @@ impl World {
     }
 
     /// Checks that at most one task believes in a lock, and no longer than its lease lasts.
-    pub(super) fn check_beliefs(&self, key: &Key) {
-        let of_users = self.users.iter().map(|user| user.beliefs(key, self.now));
+    pub(super) fn check_validity(&self, key: &Key) {
+        let of_users = self
+            .users
+            .iter()
+            .map(|user| user.valid_grants(key, self.now));
         let beliefs: Vec<(Fence, u64)> = of_users.flatten().collect();
         let now_ms = self.now / MS;
         assert!(
@@ -44,14 +47,14 @@ impl World {
     }
 
     /// Checks the beliefs in all locks. A late request can end a lease without news to its holder.
-    pub(super) fn check_all_beliefs(&self) {
+    pub(super) fn check_all_validity(&self) {
         for key in keys() {
-            self.check_beliefs(&key);
+            self.check_validity(&key);
         }
     }
 
     /// The locks that are held.
-    pub(super) fn held(&self) -> Vec<String> {
+    pub(super) fn held_locks(&self) -> Vec<String> {
         let machine = self.machine();
         let view = |key: Key| inspect(machine, ZONE, &key, machine.stamp());
         let views = keys().into_iter().map(view);
@@ -67,7 +70,7 @@ impl World {
             state: None,
             paging: Paging::default(),
         };
-        let rows = items(machine, (ZONE, &all), &PermittedLocks::ALL, machine.stamp()).rows;
+        let rows = item_page(machine, (ZONE, &all), &PermittedLocks::ALL, machine.stamp()).rows;
         assert!(
             (1..all.paging.limit).contains(&rows.len()),
             "one page has all items"

@@ -27,13 +27,13 @@ pub(super) struct SimConnection {
 }
 
 impl World {
-    pub(super) fn connects(&mut self, conn: Conn, server: usize) {
+    pub(super) fn on_connect(&mut self, conn: Conn, server: usize) {
         let (at, link) = conn;
         if self.users[at].link != Some((link, server)) {
             return;
         }
         if self.cut[at] > self.now {
-            return self.user(at, ToClient::Down { link });
+            return self.step_user(at, ToClient::Down { link });
         }
         let number = self.next;
         let line = SimConnection {
@@ -51,12 +51,12 @@ impl World {
         let of = &mut self.servers[server];
         let connection = ServerConnection::new(Principal::Local, &of.config, &mut hello);
         of.connections.insert(number, (conn, connection));
-        self.user(at, ToClient::Connected { link });
-        self.carry(conn, 1, hello.freeze());
+        self.step_user(at, ToClient::Connected { link });
+        self.transmit(conn, 1, hello.freeze());
     }
 
     /// Sends bytes on a connection. They arrive in order, and are sometimes late or lost.
-    pub(super) fn carry(&mut self, conn: Conn, direction: usize, bytes: Bytes) {
+    pub(super) fn transmit(&mut self, conn: Conn, direction: usize, bytes: Bytes) {
         let slow = self.rand.below(50) == 0;
         let delay = self
             .rand
@@ -77,10 +77,10 @@ impl World {
             0 => Event::ToServer(conn, bytes),
             _ => Event::ToUser(conn, bytes),
         };
-        self.at(when, event);
+        self.schedule_at(when, event);
     }
 
-    pub(super) fn asks(&mut self, conn: Conn, bytes: &Bytes) {
+    pub(super) fn on_server_receive(&mut self, conn: Conn, bytes: &Bytes) {
         let Some(line) = self.lines.get(&conn) else {
             return;
         };
@@ -91,9 +91,9 @@ impl World {
         };
         let (mut input, mut asked, mut out) =
             (BytesMut::from(&bytes[..]), Vec::new(), BytesMut::new());
-        let read = connection.read(&server.config, &mut input, &mut asked, &mut out);
+        let read = connection.read_requests(&server.config, &mut input, &mut asked, &mut out);
         assert!(read.is_ok(), "a server can read what a client sends");
-        self.carry(conn, 1, out.freeze());
+        self.transmit(conn, 1, out.freeze());
         for one in asked {
             self.seen.late_requests += u64::from(is_left);
             let (request, tag) = (
@@ -103,32 +103,32 @@ impl World {
                     request: one.number,
                 },
             );
-            self.node(at, Input::request(tag, *request));
+            self.step_node(at, Input::request(tag, *request));
         }
     }
 
     /// Bytes arrive at a program, unless it has disconnected.
-    pub(super) fn receives(&mut self, conn: Conn, bytes: Bytes) {
+    pub(super) fn on_client_receive(&mut self, conn: Conn, bytes: Bytes) {
         if self.lines.get(&conn).is_some_and(|line| !line.is_left) {
             let (at, link) = conn;
-            self.user(at, ToClient::Received { link, bytes });
+            self.step_user(at, ToClient::Received { link, bytes });
         }
     }
 
     /// A program disconnects. Its server learns it after the bytes that are held back.
-    pub(super) fn disconnects(&mut self, conn: Conn) {
+    pub(super) fn on_disconnect(&mut self, conn: Conn) {
         match self.lines.get_mut(&conn) {
             Some(line) if line.held > self.now => {
                 line.is_left = true;
                 let when = line.last[0].max(line.held) + 20 * MS;
-                self.at(when, Event::Closes(conn));
+                self.schedule_at(when, Event::Closes(conn));
             }
             Some(_) | None => self.close(conn),
         }
     }
 
     /// The connections that their programs still use.
-    pub(super) fn in_use(&self) -> Vec<Conn> {
+    pub(super) fn connections_in_use(&self) -> Vec<Conn> {
         let used = self.lines.iter().filter(|(_, line)| !line.is_left);
         used.map(|(conn, _)| *conn).collect()
     }
@@ -142,13 +142,13 @@ impl World {
         else {
             return;
         };
-        let open: BTreeSet<u64> = connection.open().collect();
+        let open: BTreeSet<u64> = connection.open_requests().collect();
         for request in open {
             let tag = Tag {
                 conn: line.number,
                 request,
             };
-            self.node(
+            self.step_node(
                 line.server,
                 Input::Gone {
                     tag,
@@ -157,12 +157,12 @@ impl World {
             );
         }
         let conn = line.number;
-        self.node(line.server, Input::Closed { conn });
+        self.step_node(line.server, Input::Closed { conn });
     }
 
-    pub(super) fn breaks(&mut self, conn: Conn) {
+    pub(super) fn break_connection(&mut self, conn: Conn) {
         self.close(conn);
         let (at, link) = conn;
-        self.user(at, ToClient::Down { link });
+        self.step_user(at, ToClient::Down { link });
     }
 }

@@ -2,43 +2,47 @@
 
 use crate::args::{ConfigCommand, ConfigEditArgs, ServiceArgs, ViewArgs, ZoneArgs};
 use crate::commands::acquire::user_name;
-use crate::connect::http::{self, HttpRequest, escaped};
+use crate::connect::http::{self, HttpRequest, percent_encode};
 use crate::output::exit::Exit;
-use crate::output::json::text;
-use crate::output::print::{self, OutputFormat, age, joined, list, word};
+use crate::output::json::str_or_empty;
+use crate::output::print::{
+    self, OutputFormat, array_or_empty, format_optional_duration, join_with, safe_json_text,
+};
 use crate::output::table::TablePrinter;
 use serde_json::Value;
 use tenure_core::base::values::may_be_secret;
 
-pub(crate) async fn config(command: &ConfigCommand) -> Result<(), Exit> {
+pub(crate) async fn run(command: &ConfigCommand) -> Result<(), Exit> {
     match command {
-        ConfigCommand::Show(view) => read(view, "/v1/config", show).await,
-        ConfigCommand::History(view) => read(view, "/v1/config/history", show_history).await,
-        ConfigCommand::Set(edit) => change("PATCH", "/v1/config", edit).await,
+        ConfigCommand::Show(view) => fetch_and_print(view, "/v1/config", print_config).await,
+        ConfigCommand::History(view) => {
+            fetch_and_print(view, "/v1/config/history", print_history).await
+        }
+        ConfigCommand::Set(edit) => change_and_print("PATCH", "/v1/config", edit).await,
     }
 }
 
 /// Prints a part of the shared configuration: as JSON, or by `table`.
-pub(crate) async fn read(
+pub(crate) async fn fetch_and_print(
     view: &ViewArgs,
     path: &str,
     table: fn(&Value) -> Result<(), Exit>,
 ) -> Result<(), Exit> {
     let part = http::read_config(&view.service, path).await?;
     match view.output {
-        OutputFormat::Json => print::line(part),
+        OutputFormat::Json => print::print_line(part),
         OutputFormat::Table => table(&part),
     }
 }
 
-pub(crate) async fn zone(zone: &ZoneArgs) -> Result<(), Exit> {
+pub(crate) async fn run_zone(zone: &ZoneArgs) -> Result<(), Exit> {
     let (name, view) = (zone.name.as_str(), &zone.view);
     match (name, &*zone.settings) {
         ("ls" | "list", []) => {
             let config = http::read_config(&view.service, "/v1/config").await?;
             match view.output {
-                OutputFormat::Json => print::lines(list(&config["zones"])),
-                OutputFormat::Table => show_zones(&config),
+                OutputFormat::Json => print::print_lines(array_or_empty(&config["zones"])),
+                OutputFormat::Table => print_zones(&config),
             }
         }
         ("rm" | "remove" | "delete", [other]) if !other.contains('=') => Err(Exit::usage(
@@ -48,10 +52,17 @@ pub(crate) async fn zone(zone: &ZoneArgs) -> Result<(), Exit> {
             "a setting is missing, such as locks=none. `tenure zone ls` lists the zones",
         )),
         (_, settings) => {
-            let path = format!("/v1/zones/{}", escaped(name));
-            let changed = ask("PUT", &path, pairs(settings)?, zone.expect, &view.service).await?;
+            let path = format!("/v1/zones/{}", percent_encode(name));
+            let changed = send_change(
+                "PUT",
+                &path,
+                split_settings(settings)?,
+                zone.expect,
+                &view.service,
+            )
+            .await?;
             match view.output {
-                OutputFormat::Json => print::line(changed),
+                OutputFormat::Json => print::print_line(changed),
                 OutputFormat::Table => print_change(&changed),
             }
         }
@@ -59,20 +70,20 @@ pub(crate) async fn zone(zone: &ZoneArgs) -> Result<(), Exit> {
 }
 
 /// Sends a change, and prints its number.
-pub(crate) async fn change(
+pub(crate) async fn change_and_print(
     method: &'static str,
     path: &str,
     edit: &ConfigEditArgs,
 ) -> Result<(), Exit> {
-    let form = pairs(&edit.settings)?;
-    print_change(&ask(method, path, form, edit.expect, &edit.service).await?)
+    let form = split_settings(&edit.settings)?;
+    print_change(&send_change(method, path, form, edit.expect, &edit.service).await?)
 }
 
 /// Splits arguments of the form `NAME=VALUE`.
-pub(crate) fn pairs<'a>(settings: &'a [String]) -> Result<Vec<(&'a str, &'a str)>, Exit> {
+pub(crate) fn split_settings<'a>(settings: &'a [String]) -> Result<Vec<(&'a str, &'a str)>, Exit> {
     let pair = |setting: &'a String| {
         let is_secret = may_be_secret(setting);
-        let shown = print::text(if is_secret { "…" } else { setting });
+        let shown = print::safe_text(if is_secret { "…" } else { setting });
         let wrong = || Exit::usage(format!("{shown}: expected NAME=VALUE"));
         setting.split_once('=').ok_or_else(wrong)
     };
@@ -80,7 +91,7 @@ pub(crate) fn pairs<'a>(settings: &'a [String]) -> Result<Vec<(&'a str, &'a str)
 }
 
 /// Sends a change, with the name of the user who runs this command. Prints the server's warnings.
-pub(crate) async fn ask(
+pub(crate) async fn send_change(
     method: &'static str,
     path: &str,
     mut form: Vec<(&str, &str)>,
@@ -95,40 +106,47 @@ pub(crate) async fn ask(
         expect,
         ..HttpRequest::get(path)
     };
-    let answer = http::ask(service, &ask).await?;
-    for warning in list(&answer["warnings"]) {
-        eprintln!("tenure: warning: {}", word(warning));
+    let answer = http::send_request(service, &ask).await?;
+    for warning in array_or_empty(&answer["warnings"]) {
+        eprintln!("tenure: warning: {}", safe_json_text(warning));
     }
     Ok(answer)
 }
 
 pub(crate) fn print_change(changed: &Value) -> Result<(), Exit> {
-    print::line(change_text(changed))
+    print::print_line(format_change(changed))
 }
 
 /// The number and the hash of a change.
-pub(crate) fn change_text(changed: &Value) -> String {
-    let (change, hash) = (&changed["change"], text(&changed["hash"]));
+pub(crate) fn format_change(changed: &Value) -> String {
+    let (change, hash) = (&changed["change"], str_or_empty(&changed["hash"]));
     format!("Change {change} is saved (hash {hash})")
 }
 
-fn show(config: &Value) -> Result<(), Exit> {
+fn print_config(config: &Value) -> Result<(), Exit> {
     let (change, epoch) = (&config["change"], &config["epoch"]);
-    let (cluster, hash) = (text(&config["cluster"]), text(&config["hash"]));
+    let (cluster, hash) = (
+        str_or_empty(&config["cluster"]),
+        str_or_empty(&config["hash"]),
+    );
     let cluster = format!("cluster {cluster}   change {change} {hash}   epoch {epoch}");
     let members_min = format!("members_min {}", config["members_min"]);
-    let location = format!("leader_location {}", word(&config["leader_location"]));
-    let rights = format!("rights {}", word(&config["rights"]));
+    let location = format!(
+        "leader_location {}",
+        safe_json_text(&config["leader_location"])
+    );
+    let rights = format!("rights {}", safe_json_text(&config["rights"]));
     let (location, rights) = (location.trim_end(), rights.trim_end());
-    print::lines([&cluster, &members_min, location, rights, ""])?;
-    TablePrinter::new(MEMBER).page(list(&config["members"]).iter().map(member_row))?;
-    print::line("")?;
-    show_zones(config)
+    print::print_lines([&cluster, &members_min, location, rights, ""])?;
+    TablePrinter::new(MEMBER_COLUMNS)
+        .print_page(array_or_empty(&config["members"]).iter().map(member_row))?;
+    print::print_line("")?;
+    print_zones(config)
 }
 
-fn show_zones(config: &Value) -> Result<(), Exit> {
-    let zones = list(&config["zones"]).iter().map(zone_row);
-    TablePrinter::new(["ZONE", "LOCKS", "TICKETS", "SESSIONS", "STATE", "RATE"]).page(zones)
+fn print_zones(config: &Value) -> Result<(), Exit> {
+    let zones = array_or_empty(&config["zones"]).iter().map(zone_row);
+    TablePrinter::new(["ZONE", "LOCKS", "TICKETS", "SESSIONS", "STATE", "RATE"]).print_page(zones)
 }
 
 fn zone_row(zone: &Value) -> [String; 6] {
@@ -138,24 +156,34 @@ fn zone_row(zone: &Value) -> [String; 6] {
     };
     let state = zone["state"].as_str().unwrap_or("open").to_owned();
     let [locks, tickets, sessions, rate] = ["locks", "tickets", "sessions", "rate"].map(bound);
-    [word(&zone["name"]), locks, tickets, sessions, state, rate]
+    [
+        safe_json_text(&zone["name"]),
+        locks,
+        tickets,
+        sessions,
+        state,
+        rate,
+    ]
 }
 
 /// The columns of [`member_row`].
-pub(crate) const MEMBER: [&str; 7] = ["ID", "ROLE", "NEXT", "PEER", "CLIENT", "HTTP", "LOCATION"];
+pub(crate) const MEMBER_COLUMNS: [&str; 7] =
+    ["ID", "ROLE", "NEXT", "PEER", "CLIENT", "HTTP", "LOCATION"];
 
 /// The row of a member: its number, its role, its next role, and its addresses.
 pub(crate) fn member_row(member: &Value) -> [String; 7] {
     let drains = (member["drains"] == true).then(|| "drains".to_owned());
-    let next = drains.into_iter().chain(next(&member["next"]));
+    let next = drains
+        .into_iter()
+        .chain(format_planned_role(&member["next"]));
     let [role, peer, client, http, location] =
-        ["role", "peer", "client", "http", "location"].map(|name| word(&member[name]));
-    let (id, next) = (member["id"].to_string(), joined(next, ", "));
+        ["role", "peer", "client", "http", "location"].map(|name| safe_json_text(&member[name]));
+    let (id, next) = (member["id"].to_string(), join_with(next, ", "));
     [id, role, next, peer, client, http, location]
 }
 
 /// The planned change of a member's role.
-fn next(next: &Value) -> Option<String> {
+fn format_planned_role(next: &Value) -> Option<String> {
     let role = |name: &str| next[name].as_str();
     match (role("become"), role("ask"), next["make_room_for"].as_u64()) {
         (Some(role), ..) => Some(format!("becomes {role}")),
@@ -165,11 +193,11 @@ fn next(next: &Value) -> Option<String> {
     }
 }
 
-fn show_history(history: &Value) -> Result<(), Exit> {
-    let past = list(&history["changes"]).iter().map(|past| {
+fn print_history(history: &Value) -> Result<(), Exit> {
+    let past = array_or_empty(&history["changes"]).iter().map(|past| {
         let [change, what] = ["change", "what"].map(|name| past[name].to_string());
-        let ago = age(past["age_ms"].as_u64());
-        [change, ago, word(&past["by"]), what]
+        let ago = format_optional_duration(past["age_ms"].as_u64());
+        [change, ago, safe_json_text(&past["by"]), what]
     });
-    TablePrinter::new(["CHANGE", "AGO", "BY", "WHAT"]).page(past)
+    TablePrinter::new(["CHANGE", "AGO", "BY", "WHAT"]).print_page(past)
 }

@@ -7,9 +7,9 @@
 
 use crate::args::ViewArgs;
 use crate::output::exit::Exit;
-use crate::output::print::{OutputFormat, line, text};
+use crate::output::print::{OutputFormat, print_line, safe_text};
 use crate::output::suggested_commands;
-use crate::output::table::{TextColor, paint};
+use crate::output::table::{TextColor, colorize};
 use clap::Args;
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -76,48 +76,48 @@ impl Check {
         Self::new(Severity::Good, group, what)
     }
 
-    /// A warning. It needs a [`Self::cause`] and a [`Self::fix`].
+    /// A warning. It needs a [`Self::with_cause`] and a [`Self::with_fix`].
     fn warning(group: &'static str, what: impl Into<String>) -> Self {
         Self::new(Severity::Warning, group, what)
     }
 
-    /// An error. It needs a [`Self::cause`] and a [`Self::fix`].
-    fn wrong(group: &'static str, what: impl Into<String>) -> Self {
+    /// An error. It needs a [`Self::with_cause`] and a [`Self::with_fix`].
+    fn error(group: &'static str, what: impl Into<String>) -> Self {
         Self::new(Severity::Wrong, group, what)
     }
 
-    fn cause(mut self, why: impl Into<String>) -> Self {
+    fn with_cause(mut self, why: impl Into<String>) -> Self {
         self.why = why.into();
         self
     }
 
-    fn fix(mut self, act: impl Into<String>) -> Self {
-        self.act = suggested_commands::complete(&act.into());
+    fn with_fix(mut self, act: impl Into<String>) -> Self {
+        self.act = suggested_commands::complete_commands(&act.into());
         self
     }
 
     /// The problems, or this good result if there are none.
-    fn unless(self, problems: impl IntoIterator<Item = Self>) -> Vec<Self> {
+    fn unless_problems(self, problems: impl IntoIterator<Item = Self>) -> Vec<Self> {
         let all = Vec::from_iter(problems);
         if all.is_empty() { vec![self] } else { all }
     }
 }
 
 /// The warning for a disk whose syncs take longer than [`SYNC_MS_MAX`].
-fn slow_disk(group: &'static str, what: String) -> Check {
+fn slow_disk_warning(group: &'static str, what: String) -> Check {
     Check::warning(group, what)
-        .cause("every change waits for the disks of a majority")
-        .fix("check which other programs write to that disk (iostat -x 1); a local SSD takes less than 10 ms")
+        .with_cause("every change waits for the disks of a majority")
+        .with_fix("check which other programs write to that disk (iostat -x 1); a local SSD takes less than 10 ms")
 }
 
-pub(crate) async fn doctor(doctor: &DoctorArgs) -> Result<(), Exit> {
+pub(crate) async fn run(doctor: &DoctorArgs) -> Result<(), Exit> {
     let checks = match &doctor.config {
-        Some(file) => preflight::checks(file).await,
-        None => collect::checks(&doctor.view.service).await,
+        Some(file) => preflight::run_checks(file).await,
+        None => collect::check_cluster(&doctor.view.service).await,
     };
     match doctor.view.output {
-        OutputFormat::Table => table(&checks)?,
-        OutputFormat::Json => line(document(&checks))?,
+        OutputFormat::Table => print_checks(&checks)?,
+        OutputFormat::Json => print_line(checks_to_json(&checks))?,
     }
     let count = |state| checks.iter().filter(|check| check.state == state).count();
     match (count(Severity::Wrong), count(Severity::Warning)) {
@@ -128,28 +128,28 @@ pub(crate) async fn doctor(doctor: &DoctorArgs) -> Result<(), Exit> {
     }
 }
 
-fn document(checks: &[Check]) -> Value {
+fn checks_to_json(checks: &[Check]) -> Value {
     let ok = checks.iter().all(|check| check.state == Severity::Good);
     json!({ "ok": ok, "checks": checks })
 }
 
-fn table(checks: &[Check]) -> Result<(), Exit> {
+fn print_checks(checks: &[Check]) -> Result<(), Exit> {
     let mut group = "";
     for check in checks {
         if check.group != group {
             group = check.group;
-            line(paint(group, TextColor::Head))?;
+            print_line(colorize(group, TextColor::Head))?;
         }
         let (sign, tone) = match check.state {
             Severity::Good => ("✓ ok", TextColor::Good),
             Severity::Warning => ("! warning", TextColor::Warning),
             Severity::Wrong => ("✗ wrong", TextColor::Bad),
         };
-        let sign = paint(&format!("{sign:<9}"), tone);
-        line(format!("  {sign}  {}", text(&check.what)))?;
+        let sign = colorize(&format!("{sign:<9}"), tone);
+        print_line(format!("  {sign}  {}", safe_text(&check.what)))?;
         for (word, said_of_it) in [("why", &check.why), ("do", &check.act)] {
             if !said_of_it.is_empty() {
-                line(format!("             {word:<3}  {}", text(said_of_it)))?;
+                print_line(format!("             {word:<3}  {}", safe_text(said_of_it)))?;
             }
         }
     }

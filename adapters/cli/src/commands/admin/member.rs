@@ -1,50 +1,52 @@
 //! `member`: lists, adds, changes and removes the servers of the cluster.
 
 use crate::args::{ConfigEditArgs, MemberArgs, MemberCommand, ServiceArgs, ViewArgs};
-use crate::commands::admin::config::{MEMBER, ask, change, member_row, pairs, print_change};
+use crate::commands::admin::config::{
+    MEMBER_COLUMNS, change_and_print, member_row, print_change, send_change, split_settings,
+};
 use crate::connect::cluster_status::ClusterState;
 use crate::connect::credentials;
 use crate::connect::http::{self, HttpRequest};
 use crate::output::exit::{Code, Exit};
-use crate::output::json::text;
-use crate::output::print::{self, OutputFormat, list};
+use crate::output::json::str_or_empty;
+use crate::output::print::{self, OutputFormat, array_or_empty};
 use crate::output::table::TablePrinter;
-use join_command::{JoinCommand, secure_invitation};
+use join_command::{JoinCommand, tls_invitation};
 use serde_json::Value;
 use std::time::Duration;
-use tenure_core::base::limits::DISK_PATIENCE;
+use tenure_core::base::limits::DISK_TIMEOUT;
 use tenure_core::base::time::HostTime;
 use tenure_core::base::values::{Invitation, ParsedDuration};
 use tenure_core::config::ChangeConflict;
 use tenure_rt::clock;
-use tenure_server::client::text_at;
+use tenure_server::client::fetch_text;
 
 mod join_command;
 mod liveness;
 mod replace;
 
 /// How long to wait for a leader transfer to begin. A leader gives up after 0.3 s.
-const TRANSFER_PATIENCE: Duration = Duration::from_millis(1_500);
+const TRANSFER_TIMEOUT: Duration = Duration::from_millis(1_500);
 /// How much longer to wait while a server knows no leader. A slow disk may delay the promise of the
 /// candidate, and then those of the voters.
-const ELECTION_PATIENCE: Duration = DISK_PATIENCE.saturating_mul(2);
+const ELECTION_TIMEOUT: Duration = DISK_TIMEOUT.saturating_mul(2);
 /// How often to ask for a transfer to a named server. A leader refuses one that has not acknowledged
 /// its log yet, as just after a start or an election.
 const TRANSFER_ATTEMPTS: u32 = 3;
 /// How long to wait until a drained leader has transferred. It tries every few seconds to find a
 /// fit server.
-const DRAIN_PATIENCE: Duration = Duration::from_secs(15);
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(15);
 /// How often to check which server leads.
-const LOOK_EVERY: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-pub(crate) async fn member(verb: &MemberCommand) -> Result<(), Exit> {
+pub(crate) async fn run(verb: &MemberCommand) -> Result<(), Exit> {
     match verb {
-        MemberCommand::Ls(view) => ls(view).await,
-        MemberCommand::Transfer { id, service } => transfer(*id, service).await,
+        MemberCommand::Ls(view) => list_members(view).await,
+        MemberCommand::Transfer { id, service } => transfer_leader(*id, service).await,
         MemberCommand::Set { id, edit } => {
-            change("PATCH", &format!("/v1/members/{id}"), edit).await
+            change_and_print("PATCH", &format!("/v1/members/{id}"), edit).await
         }
-        MemberCommand::Add(edit) => add("/v1/members", pairs(&edit.settings)?, edit).await,
+        MemberCommand::Add(edit) => add("/v1/members", split_settings(&edit.settings)?, edit).await,
         MemberCommand::Replace { id, edit } => {
             replace::replace(*id, edit).await?;
             recommend_rotation(*id, &edit.service).await;
@@ -57,42 +59,42 @@ pub(crate) async fn member(verb: &MemberCommand) -> Result<(), Exit> {
         }
         MemberCommand::Promote { one, quorum_only } => {
             let role = if *quorum_only { "quorum-only" } else { "voter" };
-            on_one(one, ":role", vec![("role", role)]).await
+            change_member(one, ":role", vec![("role", role)]).await
         }
-        MemberCommand::Demote(one) => on_one(one, ":role", vec![("role", "observer")]).await,
-        MemberCommand::Approve(one) => on_one(one, ":approve", Vec::new()).await,
+        MemberCommand::Demote(one) => change_member(one, ":role", vec![("role", "observer")]).await,
+        MemberCommand::Approve(one) => change_member(one, ":approve", Vec::new()).await,
         MemberCommand::Drain { one, wait } => {
-            on_one(one, ":drain", Vec::new()).await?;
+            change_member(one, ":drain", Vec::new()).await?;
             if !wait {
                 return Ok(());
             }
-            let deadline = clock::now().plus(DRAIN_PATIENCE);
-            let now = leader(&one.service).await?;
-            new_leader(&one.service, None, Some(one.id), now, deadline).await
+            let deadline = clock::now().plus(DRAIN_TIMEOUT);
+            let now = fetch_leader(&one.service).await?;
+            wait_for_new_leader(&one.service, None, Some(one.id), now, deadline).await
         }
-        MemberCommand::Undrain(one) => on_one(one, ":undrain", Vec::new()).await,
+        MemberCommand::Undrain(one) => change_member(one, ":undrain", Vec::new()).await,
         MemberCommand::Invite {
             settings,
             count,
             service,
-        } => invite(pairs(settings)?, *count, service).await,
+        } => invite(split_settings(settings)?, *count, service).await,
         MemberCommand::Uninvite { hash, service } => {
             // A hash has 64 digits too, so only the printed form shows that this is the secret.
             let is_secret = hash.contains('_') && Invitation::parse(hash).is_some();
             let field = if is_secret { "secret" } else { "secret_hash" };
             let form = vec![(field, hash.as_str())];
-            print_change(&ask("POST", "/v1/members:uninvite", form, None, service).await?)
+            print_change(&send_change("POST", "/v1/members:uninvite", form, None, service).await?)
         }
     }
 }
 
 /// Recommends a new token key, because a removed server knew the old one.
 async fn recommend_rotation(gone: u64, service: &ServiceArgs) {
-    let at = http::addresses(service).await.unwrap_or_default();
+    let at = http::discover_addresses(service).await.unwrap_or_default();
     for http in at {
         // Only servers with TLS have a certificate.
         if let Ok((200, _)) =
-            text_at(credentials::dialer(), &http, &HttpRequest::get("/ca.crt")).await
+            fetch_text(credentials::dialer(), &http, &HttpRequest::get("/ca.crt")).await
         {
             eprintln!(
                 "tenure: server {gone} knew the token key. Rotate the key if someone else could read its disk: see `tenure token-key --help`"
@@ -106,16 +108,17 @@ async fn recommend_rotation(gone: u64, service: &ServiceArgs) {
 /// joins it.
 async fn invite(form: Vec<(&str, &str)>, count: u8, service: &ServiceArgs) -> Result<(), Exit> {
     warn_of_bare_ttl(&form);
-    let addresses = http::addresses(service).await?;
+    let addresses = http::discover_addresses(service).await?;
     let at = [addresses.first().map_or("HOST:7600", String::as_str)];
     let mut has_tls = true;
     for _ in 0..count {
-        let invited = ask("POST", "/v1/members:invite", form.clone(), None, service).await?;
-        let secret = text(&invited["secret"]);
-        has_tls = secure_invitation(secret).is_some();
+        let invited =
+            send_change("POST", "/v1/members:invite", form.clone(), None, service).await?;
+        let secret = str_or_empty(&invited["secret"]);
+        has_tls = tls_invitation(secret).is_some();
         match has_tls {
-            true => print::line(JoinCommand::new(secret, &at, "").command)?,
-            false => print::line(secret)?,
+            true => print::print_line(JoinCommand::new(secret, &at, "").command)?,
+            false => print::print_line(secret)?,
         }
     }
     if !has_tls {
@@ -131,7 +134,7 @@ async fn invite(form: Vec<(&str, &str)>, count: u8, service: &ServiceArgs) -> Re
 /// Removes a member. If `members_min` prevents that, the error says what to do.
 async fn remove(id: u64, expect: Option<u64>, service: &ServiceArgs) -> Result<Value, Exit> {
     let path = format!("/v1/members/{id}");
-    let removed = ask("DELETE", &path, Vec::new(), expect, service).await;
+    let removed = send_change("DELETE", &path, Vec::new(), expect, service).await;
     let too_few = ChangeConflict::MembersMin.to_string();
     if !removed
         .as_ref()
@@ -154,29 +157,29 @@ fn warn_of_bare_ttl(form: &[(&str, &str)]) {
     let spans = ttls.filter_map(|(_, ttl)| ParsedDuration::parse(ttl).ok());
     for ms in spans
         .filter(|span| !span.has_unit())
-        .map(ParsedDuration::ms)
+        .map(ParsedDuration::as_ms)
     {
         eprintln!("tenure: ttl={ms} has no unit: it means {ms}ms. For seconds, write ttl={ms}s");
     }
 }
 
-async fn on_one(one: &MemberArgs, verb: &str, form: Vec<(&str, &str)>) -> Result<(), Exit> {
+async fn change_member(one: &MemberArgs, verb: &str, form: Vec<(&str, &str)>) -> Result<(), Exit> {
     let path = format!("/v1/members/{}{verb}", one.id);
-    print_change(&ask("POST", &path, form, one.expect, &one.service).await?)
+    print_change(&send_change("POST", &path, form, one.expect, &one.service).await?)
 }
 
-async fn transfer(to: Option<u64>, service: &ServiceArgs) -> Result<(), Exit> {
+async fn transfer_leader(to: Option<u64>, service: &ServiceArgs) -> Result<(), Exit> {
     let id = to.map(|id| id.to_string());
     let form: Vec<_> = id.iter().map(|id| ("to", id.as_str())).collect();
     // Without `to`, a second request could move the lead twice.
     let mut attempts = if to.is_some() { TRANSFER_ATTEMPTS } else { 1 };
-    let end = clock::now().plus(ELECTION_PATIENCE);
+    let end = clock::now().plus(ELECTION_TIMEOUT);
     loop {
         let asked = http::post(service, "/v1/cluster:transfer-leader", &form).await?;
         let before = asked["leader"].as_u64();
-        let deadline = clock::now().plus(TRANSFER_PATIENCE);
+        let deadline = clock::now().plus(TRANSFER_TIMEOUT);
         attempts -= 1;
-        match new_leader(service, to, before, before, deadline).await {
+        match wait_for_new_leader(service, to, before, before, deadline).await {
             Err(exit) if exit.code == Code::Refused && attempts > 0 && clock::now() < end => {}
             ended => return ended,
         }
@@ -185,7 +188,7 @@ async fn transfer(to: Option<u64>, service: &ServiceArgs) -> Result<(), Exit> {
 
 /// Waits until the server `to` leads, or if none is named, another one than `before`. `now` is the
 /// last known leader.
-async fn new_leader(
+async fn wait_for_new_leader(
     service: &ServiceArgs,
     to: Option<u64>,
     before: Option<u64>,
@@ -196,33 +199,36 @@ async fn new_leader(
         Some(_) => now == to,
         None => now.is_some() && before.is_some() && now != before,
     };
-    let (mut look_at, end) = (deadline, deadline.plus(ELECTION_PATIENCE));
+    let (mut look_at, end) = (deadline, deadline.plus(ELECTION_TIMEOUT));
     while !is_done(now) {
         if clock::now() >= look_at {
-            if clock::now() >= end || !may_change(service, now).await {
-                return Err(Exit::refused(stays(to, now)));
+            if clock::now() >= end || !is_leader_unsettled(service, now).await {
+                return Err(Exit::refused(failed_transfer_message(to, now)));
             }
-            look_at = clock::now().plus(TRANSFER_PATIENCE);
+            look_at = clock::now().plus(TRANSFER_TIMEOUT);
         }
-        clock::sleep(LOOK_EVERY).await;
-        now = leader(service).await?;
+        clock::sleep(POLL_INTERVAL).await;
+        now = fetch_leader(service).await?;
     }
-    print::line(format!("Server {} leads.", now.unwrap_or_default()))
+    print::print_line(format!("Server {} leads.", now.unwrap_or_default()))
 }
 
 /// Whether a server does not follow `leader`, as in an election.
-async fn may_change(service: &ServiceArgs, leader: Option<u64>) -> bool {
-    let addresses = http::addresses(service).await.unwrap_or_default();
-    let servers = ClusterState::ask(&addresses).await.unwrap_or_default();
-    leader.is_none() || servers.up().any(|(_, status)| status.leader != leader)
+async fn is_leader_unsettled(service: &ServiceArgs, leader: Option<u64>) -> bool {
+    let addresses = http::discover_addresses(service).await.unwrap_or_default();
+    let servers = ClusterState::fetch(&addresses).await.unwrap_or_default();
+    leader.is_none()
+        || servers
+            .up_servers()
+            .any(|(_, status)| status.leader != leader)
 }
 
-async fn leader(service: &ServiceArgs) -> Result<Option<u64>, Exit> {
+async fn fetch_leader(service: &ServiceArgs) -> Result<Option<u64>, Exit> {
     Ok(http::get(service, "/v1/cluster").await?["leader"].as_u64())
 }
 
 /// The message for a transfer that failed.
-fn stays(to: Option<u64>, now: Option<u64>) -> String {
+fn failed_transfer_message(to: Option<u64>, now: Option<u64>) -> String {
     match (now, to) {
         (None, _) => "there is no leader: try again once a server leads".to_owned(),
         (Some(now), None) => format!("server {now} still leads: no other server can take over"),
@@ -236,25 +242,25 @@ fn stays(to: Option<u64>, now: Option<u64>) -> String {
 
 /// Adds a server, and says how to start it.
 async fn add(path: &str, form: Vec<(&str, &str)>, edit: &ConfigEditArgs) -> Result<(), Exit> {
-    let added = ask("POST", path, form, edit.expect, &edit.service).await?;
+    let added = send_change("POST", path, form, edit.expect, &edit.service).await?;
     print_change(&added)?;
     let id = &added["id"];
     let before = match added["already"] == true {
         true => "It was already added. ",
         false => "",
     };
-    print::line(format!(
+    print::print_line(format!(
         "{before}Next: start server {id} with `id = {id}` under [join] in its configuration file, and the cluster's `token_key`."
     ))
 }
 
 /// Prints each member with its state, and the leader.
-async fn ls(ViewArgs { service, output }: &ViewArgs) -> Result<(), Exit> {
+async fn list_members(ViewArgs { service, output }: &ViewArgs) -> Result<(), Exit> {
     let members = http::read_config(service, "/v1/members").await?;
     if *output == OutputFormat::Json {
-        return print::line(members);
+        return print::print_line(members);
     }
-    let servers = ClusterState::ask(&http::addresses(service).await?).await?;
+    let servers = ClusterState::fetch(&http::discover_addresses(service).await?).await?;
     let leader = servers.leader();
     let state = |member: &Value| {
         let id = member["id"].as_u64().unwrap_or_default();
@@ -269,22 +275,26 @@ async fn ls(ViewArgs { service, output }: &ViewArgs) -> Result<(), Exit> {
         let state = state.to_owned();
         [id, state, role, next, peer, client, http, location]
     };
-    let [id, role, next, peer, client, http, location] = MEMBER;
+    let [id, role, next, peer, client, http, location] = MEMBER_COLUMNS;
     let head = [id, "STATE", role, next, peer, client, http, location];
     let [staying, leaving, invitations] =
-        ["members", "leaving", "invitations"].map(|name| list(&members[name]).iter());
+        ["members", "leaving", "invitations"].map(|name| array_or_empty(&members[name]).iter());
     let staying = staying.map(|member| row(member, state(member)));
-    TablePrinter::new(head).page(staying.chain(leaving.map(|member| row(member, "leaves"))))?;
-    print::lines(invitations.map(invitation_line))
+    TablePrinter::new(head)
+        .print_page(staying.chain(leaving.map(|member| row(member, "leaves"))))?;
+    print::print_lines(invitations.map(format_invitation))
 }
 
-fn invitation_line(invitation: &Value) -> String {
-    let hash: String = text(&invitation["secret_hash"]).chars().take(8).collect();
+fn format_invitation(invitation: &Value) -> String {
+    let hash: String = str_or_empty(&invitation["secret_hash"])
+        .chars()
+        .take(8)
+        .collect();
     let seconds = invitation["remaining_ms"].as_u64().unwrap_or_default() / 1000;
     let approve = match invitation["approve"] == true {
         true => ", needs approval",
         false => "",
     };
-    let role = text(&invitation["role"]);
+    let role = str_or_empty(&invitation["role"]);
     format!("invitation {hash}   role {role}{approve}   for {seconds} s")
 }

@@ -1,9 +1,9 @@
 //! `tenure snapshot`: saves a backup of the cluster, and checks one.
 
-use crate::args::{ViewArgs, duration, path};
+use crate::args::{ViewArgs, parse_duration, path_parser};
 use crate::connect::http;
 use crate::output::exit::{Code, Exit};
-use crate::output::print::{OutputFormat, joined, line, lines};
+use crate::output::print::{OutputFormat, join_with, print_line, print_lines};
 use clap::{Args, Subcommand};
 use rustix::fs::{MemfdFlags, memfd_create};
 use serde_json::json;
@@ -11,7 +11,7 @@ use std::fs::File;
 use std::io::{self, IsTerminal as _, Seek as _, Write as _};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
-use tenure_server::backup::{Backup, OfflineBackupError, is_foreign, save_from};
+use tenure_server::backup::{Backup, OfflineBackupError, has_other_content, save_from_data_dir};
 
 /// What an operator must keep beside a backup.
 const KEEP_THE_KEY: &str = "\
@@ -43,10 +43,10 @@ Examples:
 #[derive(Debug, Args)]
 pub(crate) struct SaveArgs {
     /// File for the backup, or - for standard output. An earlier backup is replaced once the new one is checked.
-    #[arg(value_parser = path())]
+    #[arg(value_parser = path_parser())]
     file: PathBuf,
     /// Read this data directory of a stopped server, instead of asking the cluster.
-    #[arg(long, value_name = "DIR", value_parser = path(), conflicts_with = "root")]
+    #[arg(long, value_name = "DIR", value_parser = path_parser(), conflicts_with = "root")]
     data: Option<PathBuf>,
     #[command(flatten)]
     view: ViewArgs,
@@ -56,7 +56,7 @@ pub(crate) struct SaveArgs {
 #[derive(Debug, Args)]
 pub(crate) struct StatusArgs {
     /// File of the backup.
-    #[arg(value_parser = path())]
+    #[arg(value_parser = path_parser())]
     file: PathBuf,
     /// Print text, or JSON.
     #[arg(short, long, value_enum, ignore_case = true, default_value_t = OutputFormat::Table)]
@@ -67,46 +67,48 @@ pub(crate) struct StatusArgs {
 #[derive(Debug, Args)]
 pub(crate) struct SetAgeArgs {
     /// File of the backup.
-    #[arg(value_parser = path())]
+    #[arg(value_parser = path_parser())]
     file: PathBuf,
     /// How long ago the backup was made, such as 48h. An overestimate is safe; an underestimate can make fencing tokens repeat.
-    #[arg(value_name = "TIME", value_parser = duration)]
+    #[arg(value_name = "TIME", value_parser = parse_duration)]
     age: Duration,
 }
 
-pub(crate) async fn snapshot(command: &SnapshotCommand) -> Result<(), Exit> {
+pub(crate) async fn run(command: &SnapshotCommand) -> Result<(), Exit> {
     match command {
         SnapshotCommand::Save(args) if args.file == Path::new("-") => {
             let backup = save_to_stdout(args).await?;
-            let report = report(&backup, args.view.output);
+            let report = describe_backup(&backup, args.view.output);
             report.iter().for_each(|text| eprintln!("{text}"));
             Ok(())
         }
         SnapshotCommand::Save(args) => {
-            let backup = replace(&args.file, async |to| fetch(args, to).await).await?;
-            lines(report(&backup, args.view.output))
+            let backup =
+                write_backup_file(&args.file, async |to| download_backup(args, to).await).await?;
+            print_lines(describe_backup(&backup, args.view.output))
         }
         SnapshotCommand::Status(args) => {
             let backup = Backup::read(&args.file).map_err(Exit::refused)?;
-            lines(report(&backup, args.output))
+            print_lines(describe_backup(&backup, args.output))
         }
         SnapshotCommand::SetAge(SetAgeArgs { file, age }) => {
             let old = Backup::read(file).map_err(Exit::refused)?;
-            let backup = replace(file, async |to| Ok(old.copy_with_age(*age, to))).await?;
-            line(format!("taken {}", backup.taken()))
+            let backup =
+                write_backup_file(file, async |to| Ok(old.copy_with_age(*age, to))).await?;
+            print_line(format!("taken {}", backup.created_at()))
         }
     }
 }
 
 /// Writes a backup into the empty file `to`. The inner error is that of the file.
-async fn fetch(args: &SaveArgs, to: &mut File) -> Result<io::Result<()>, Exit> {
+async fn download_backup(args: &SaveArgs, to: &mut File) -> Result<io::Result<()>, Exit> {
     let Some(data) = &args.data else {
         let saved = http::download(&args.view.service, "/v1/snapshot", to);
-        return saved.await.map_err(with_way_out);
+        return saved.await.map_err(add_recovery_advice);
     };
-    match save_from(data, to) {
+    match save_from_data_dir(data, to) {
         Ok(warning) => {
-            warn(warning);
+            print_warning(warning);
             Ok(Ok(()))
         }
         Err(OfflineBackupError::Io(error)) => Ok(Err(error)),
@@ -120,18 +122,18 @@ async fn fetch(args: &SaveArgs, to: &mut File) -> Result<io::Result<()>, Exit> {
 
 /// Makes `file` the backup that `write` writes. It gets its name when it is checked and durable, so a
 /// failure leaves the last backup whole.
-async fn replace(
+async fn write_backup_file(
     file: &Path,
     write: impl AsyncFnOnce(&mut File) -> Result<io::Result<()>, Exit>,
 ) -> Result<Backup, Exit> {
-    let failed = Exit::about(Code::System, file.display());
+    let failed = Exit::with_subject(Code::System, file.display());
     // A rename would replace a device such as /dev/null, a pipe, or a link such as /dev/stdout.
     let old = file.symlink_metadata().ok();
     if old.as_ref().is_some_and(|old| !old.is_file()) {
         let message = format!("{}: expected the name of a regular file", file.display());
         return Err(Exit::usage(message));
     }
-    if old.is_some() && is_foreign(file).map_err(&failed)? {
+    if old.is_some() && has_other_content(file).map_err(&failed)? {
         let message = format!("{} is not a backup, and is not replaced", file.display());
         return Err(Exit::usage(message));
     }
@@ -158,22 +160,22 @@ async fn save_to_stdout(args: &SaveArgs) -> Result<Backup, Exit> {
     }
     let memory = memfd_create("backup", MemfdFlags::CLOEXEC).map_err(io::Error::from)?;
     let mut memory = File::from(memory);
-    fetch(args, &mut memory).await??;
+    download_backup(args, &mut memory).await??;
     let backup = Backup::read_open(&memory, &args.file).map_err(Exit::refused)?;
     memory.rewind()?;
     let written = io::copy(&mut memory, &mut out).and_then(|_| out.flush());
-    written.map_err(Exit::about(Code::System, "standard output"))?;
+    written.map_err(Exit::with_subject(Code::System, "standard output"))?;
     Ok(backup)
 }
 
-fn warn(warning: Option<String>) {
+fn print_warning(warning: Option<String>) {
     if let Some(warning) = warning {
         eprintln!("tenure: warning: {warning}");
     }
 }
 
 /// Adds advice to the error of servers that run, but can't serve.
-fn with_way_out(mut exit: Exit) -> Exit {
+fn add_recovery_advice(mut exit: Exit) -> Exit {
     if exit.code == Code::NoService && exit.has_reason {
         exit.message += &format!(". {WITHOUT_MAJORITY}");
     }
@@ -181,10 +183,14 @@ fn with_way_out(mut exit: Exit) -> Exit {
 }
 
 /// The lines that describe a backup. Warns of a date that would prevent its restore.
-fn report(backup: &Backup, output: OutputFormat) -> Vec<String> {
-    warn(backup.clock_warning());
+fn describe_backup(backup: &Backup, output: OutputFormat) -> Vec<String> {
+    print_warning(backup.clock_warning());
     let (cluster, index) = (backup.header().cluster, backup.header().id.slot);
-    let (taken, fence, losses) = (backup.taken(), backup.highest_fence(), backup.losses());
+    let (taken, fence, losses) = (
+        backup.created_at(),
+        backup.highest_fence(),
+        backup.restore_losses(),
+    );
     if output == OutputFormat::Json {
         let mut shown = json!({
             "cluster": cluster.to_string(),
@@ -203,7 +209,7 @@ fn report(backup: &Backup, output: OutputFormat) -> Vec<String> {
         .map(|(kind, count)| format!("{kind} {count}"));
     let mut report = vec![
         format!("cluster {cluster}   taken {taken}   index {index}   fence {fence}"),
-        joined(counts, "   "),
+        join_with(counts, "   "),
         "After a restore:".to_owned(),
     ];
     report.extend(losses.iter().map(|loss| format!("  {loss}")));

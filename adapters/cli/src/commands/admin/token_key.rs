@@ -1,11 +1,11 @@
 //! `tenure token-key`: creates the secret that the servers of a cluster share, and replaces it while
 //! they run.
 
-use crate::args::{ServiceArgs, path};
+use crate::args::{ServiceArgs, path_parser};
 use crate::connect::cluster_status::{ClusterState, ReportedStatus};
 use crate::connect::http;
 use crate::output::exit::Exit;
-use crate::output::print::{self, list};
+use crate::output::print::{self, array_or_empty};
 use crate::output::suggested_commands;
 use clap::Args;
 use serde_json::Value;
@@ -32,7 +32,7 @@ If the key has leaked, do not rotate it, because it gives full access until --dr
 all servers, create a new file, copy it to all of them, and start them.")]
 pub(crate) struct TokenKeyArgs {
     /// File of the token key. Without --add, --swap or --drop, it is created. Any program that can read it has full access.
-    #[arg(value_parser = path())]
+    #[arg(value_parser = path_parser())]
     file: PathBuf,
     /// Add a new key, and accept both.
     #[arg(long, group = "step")]
@@ -50,19 +50,22 @@ pub(crate) struct TokenKeyArgs {
     service: ServiceArgs,
 }
 
-pub(crate) async fn token_key(words: &TokenKeyArgs) -> Result<(), Exit> {
+pub(crate) async fn run(words: &TokenKeyArgs) -> Result<(), Exit> {
     let step = match (words.add, words.swap, words.drop) {
         (true, ..) => RotationStep::Add,
         (_, true, _) => RotationStep::Swap,
         (.., true) => RotationStep::Drop,
         _ => return create(&words.file),
     };
-    let next = step.check(&words.file).map_err(Exit::config)?;
+    let next = step.check_is_next(&words.file).map_err(Exit::config)?;
     if let Some(name) = next.as_ref().filter(|_| !words.lose_locks) {
-        are_ready(step, name, &words.service).await?;
+        check_servers_ready(step, name, &words.service).await?;
     }
-    step.take(&words.file).map_err(Exit::config)?;
-    print::line(suggested_commands::complete(done(step, next.is_some())))
+    step.apply(&words.file).map_err(Exit::config)?;
+    print::print_line(suggested_commands::complete_commands(step_done_message(
+        step,
+        next.is_some(),
+    )))
 }
 
 fn create(file: &Path) -> Result<(), Exit> {
@@ -71,15 +74,15 @@ fn create(file: &Path) -> Result<(), Exit> {
             "token-key has no subcommand `{verb}`: see `tenure token-key --help`. To create a key in a file of that name, write ./{verb}"
         )));
     }
-    token_key::make(file).map_err(Exit::config)?;
+    token_key::generate(file).map_err(Exit::config)?;
     let file = file.display().to_string();
-    let file = print::text(&file);
+    let file = print::safe_text(&file);
     eprintln!("tenure: created a token key in {file}. Keep it secret: it gives full access");
     Ok(())
 }
 
 /// What happened, and what is next.
-const fn done(step: RotationStep, has_changed: bool) -> &'static str {
+const fn step_done_message(step: RotationStep, has_changed: bool) -> &'static str {
     match step {
         RotationStep::Add | RotationStep::Swap if !has_changed => {
             "This step was already applied to the file. `tenure doctor` names the servers that lack the newest file"
@@ -101,30 +104,38 @@ const fn done(step: RotationStep, has_changed: bool) -> &'static str {
 }
 
 /// Checks that no client would lose a lock by this step. `name` is the ID of the keys in the file.
-async fn are_ready(step: RotationStep, name: &str, service: &ServiceArgs) -> Result<(), Exit> {
+async fn check_servers_ready(
+    step: RotationStep,
+    name: &str,
+    service: &ServiceArgs,
+) -> Result<(), Exit> {
     let refused = |why: String| {
         let risk = "--lose-locks skips this check, and clients may lose their locks";
         Exit::refused(format!("the key was not changed: {why}. {risk}"))
     };
     let unasked = |exit: Exit| refused(format!("the servers can't be reached ({})", exit.message));
-    let asked = async { ClusterState::ask(&http::addresses(service).await?).await };
+    let asked = async { ClusterState::fetch(&http::discover_addresses(service).await?).await };
     let servers = match asked.await {
         Ok(servers) => servers,
         // A further key does no harm, and the next step asks again.
         Err(_) if step == RotationStep::Add => return Ok(()),
         Err(exit) => return Err(unasked(exit)),
     };
-    if let Some((server, why)) = servers.down().next().filter(|_| step != RotationStep::Add) {
+    if let Some((server, why)) = servers
+        .down_servers()
+        .next()
+        .filter(|_| step != RotationStep::Add)
+    {
         let why = format!("server {} can't be reached ({why})", server.id);
         return Err(refused(why));
     }
-    let needs = |(id, status)| needs(step, name, id, status);
-    if let Some(why) = servers.up().find_map(needs) {
+    let needs = |(id, status)| not_ready_reason(step, name, id, status);
+    if let Some(why) = servers.up_servers().find_map(needs) {
         return Err(refused(why));
     }
     if step == RotationStep::Drop {
         let users = http::get(service, "/v1/users").await.map_err(unasked)?;
-        let users = old_users(&users);
+        let users = users_with_old_keys(&users);
         if !users.is_empty() {
             let why = format!("these users need new API keys: {}", users.join(", "));
             return Err(refused(why));
@@ -134,7 +145,12 @@ async fn are_ready(step: RotationStep, name: &str, service: &ServiceArgs) -> Res
 }
 
 /// Why a server is not ready for this step.
-fn needs(step: RotationStep, name: &str, id: u64, status: &ReportedStatus) -> Option<String> {
+fn not_ready_reason(
+    step: RotationStep,
+    name: &str,
+    id: u64,
+    status: &ReportedStatus,
+) -> Option<String> {
     if status.token_key != name {
         return Some(format!(
             "server {id} has another token key: copy the newer file to the other server, and wait 20 seconds. \
@@ -154,10 +170,10 @@ fn needs(step: RotationStep, name: &str, id: u64, status: &ReportedStatus) -> Op
 }
 
 /// The users who have API keys, but none that names the new authority.
-fn old_users(users: &Value) -> Vec<&str> {
-    let users = list(&users["users"]).iter();
+fn users_with_old_keys(users: &Value) -> Vec<&str> {
+    let users = array_or_empty(&users["users"]).iter();
     let users = users.filter(|user| {
-        let keys = list(&user["api_keys"]).iter();
+        let keys = array_or_empty(&user["api_keys"]).iter();
         let mut valid = keys.filter(|key| key["remaining_ms"] != 0).peekable();
         valid.peek().is_some() && valid.all(|key| key["old"] == true)
     });
@@ -166,7 +182,7 @@ fn old_users(users: &Value) -> Vec<&str> {
 
 #[cfg(test)]
 mod tests {
-    use super::{done, needs, old_users};
+    use super::{not_ready_reason, step_done_message, users_with_old_keys};
     use crate::connect::cluster_status::ReportedStatus;
     use serde_json::json;
     use tenure_server::token_key::RotationStep;
@@ -177,7 +193,7 @@ mod tests {
             let status = json!({ "token_key": token_key, "older_tokens": older_tokens });
             serde_json::from_value::<ReportedStatus>(status).expect("it is one")
         };
-        let why = |step, status| needs(step, "new+old", 3, &status).unwrap_or_default();
+        let why = |step, status| not_ready_reason(step, "new+old", 3, &status).unwrap_or_default();
         for step in [RotationStep::Swap, RotationStep::Drop] {
             let other = why(step, status("old+new", Some(0)));
             assert!(
@@ -205,12 +221,12 @@ mod tests {
             { "user": "dan", "api_keys": [{ "old": true }, { "old": false }] },
             { "user": "ops*", "api_keys": [] },
         ]});
-        assert_eq!(old_users(&users), ["ann"]);
+        assert_eq!(users_with_old_keys(&users), ["ann"]);
     }
 
     #[test]
     fn a_key_is_gone_only_if_there_was_one() {
-        assert!(done(RotationStep::Drop, true).contains("is gone"));
-        assert!(done(RotationStep::Drop, false).contains("nothing changed"));
+        assert!(step_done_message(RotationStep::Drop, true).contains("is gone"));
+        assert!(step_done_message(RotationStep::Drop, false).contains("nothing changed"));
     }
 }

@@ -2,11 +2,11 @@
 //! wait, updated until the user quits.
 
 use crate::args::ServiceArgs;
-use crate::connect::client::service;
+use crate::connect::client::connect_client;
 use crate::connect::cluster_status::ClusterState;
 use crate::connect::{credentials, http};
 use crate::output::exit::{Code, Exit};
-use crate::output::print::{self, list};
+use crate::output::print::{self, array_or_empty};
 use clap::Args;
 use render::{ClusterSample, LockRow, TopView};
 use screen::{Screen, UserAction};
@@ -22,11 +22,11 @@ mod render;
 mod screen;
 
 /// The time between updates. For each update a server walks over all its locks, in slices.
-const EVERY: Duration = Duration::from_secs(2);
+const REFRESH_INTERVAL: Duration = Duration::from_secs(2);
 /// The time over which `--once` measures a rate.
-const RATE_OVER: Duration = Duration::from_millis(500);
+const RATE_WINDOW: Duration = Duration::from_millis(500);
 /// How long a server may take to list the locks.
-const PATIENCE: Duration = Duration::from_secs(2);
+const TIMEOUT: Duration = Duration::from_secs(2);
 /// The number of lines if the output is not a terminal.
 const LINES: u16 = 24;
 
@@ -43,69 +43,69 @@ pub(crate) struct TopArgs {
     service: ServiceArgs,
 }
 
-pub(crate) async fn top(top: &TopArgs) -> Result<(), Exit> {
-    let addresses = http::addresses(&top.service).await?;
-    let until = clock::now().plus(top.service.patience());
+pub(crate) async fn run(top: &TopArgs) -> Result<(), Exit> {
+    let addresses = http::discover_addresses(&top.service).await?;
+    let until = clock::now().plus(top.service.timeout());
     let looker = ClusterSampler {
-        addresses: http::responsive_first(credentials::dialer(), &addresses, until).await,
+        addresses: http::sort_responsive_first(credentials::dialer(), &addresses, until).await,
         is_behind_balancer: None,
         may_read_servers: true,
-        locks: http::in_zone(&top.service, "locks"),
-        client: service(&top.service)?,
+        locks: http::zone_path(&top.service, "locks"),
+        client: connect_client(&top.service)?,
     };
     if top.once || !io::stdout().is_terminal() {
-        return once(looker).await;
+        return print_once(looker).await;
     }
-    let watched = watch(looker).await;
-    watched.map_err(Exit::about(Code::System, "the terminal"))
+    let watched = run_full_screen(looker).await;
+    watched.map_err(Exit::with_subject(Code::System, "the terminal"))
 }
 
-async fn once(mut looker: ClusterSampler) -> Result<(), Exit> {
-    let size = io::stdout().is_terminal().then(screen::size);
+async fn print_once(mut looker: ClusterSampler) -> Result<(), Exit> {
+    let size = io::stdout().is_terminal().then(screen::terminal_size);
     let (width, lines) = (size.map(|size| size.0), size.map_or(LINES, |size| size.1));
     let mut picture = TopView::default();
-    picture.take(looker.look(lines).await);
-    clock::sleep(RATE_OVER).await;
-    picture.take(looker.look(lines).await);
+    picture.update(looker.sample(lines).await);
+    clock::sleep(RATE_WINDOW).await;
+    picture.update(looker.sample(lines).await);
     if let Some(problem) = picture.problem.take() {
         return Err(problem);
     }
-    print::lines(picture.lines(width, lines.into()))
+    print::print_lines(picture.render(width, lines.into()))
 }
 
 /// Updates the screen after news, a key, or a change of its size.
-async fn watch(looker: ClusterSampler) -> io::Result<()> {
+async fn run_full_screen(looker: ClusterSampler) -> io::Result<()> {
     let mut stop = StopSignals::listen()?;
     let mut screen = Screen::open()?;
     let mut picture = TopView::default();
-    let mut looking = pin!(look_after(Duration::ZERO, looker));
+    let mut looking = pin!(sample_after_pause(Duration::ZERO, looker));
     loop {
-        let (width, height) = screen::size();
-        let mut lines = picture.lines(Some(width), height.saturating_sub(1).into());
+        let (width, height) = screen::terminal_size();
+        let mut lines = picture.render(Some(width), height.saturating_sub(1).into());
         lines.resize(height.saturating_sub(1).into(), String::new());
-        lines.push(picture.keys(width));
+        lines.push(picture.key_help_line(width));
         screen.draw(&lines)?;
         select! { biased;
-            () = stop.asked() => return Ok(()),
-            event = screen.event() => match event {
+            () = stop.recv() => return Ok(()),
+            event = screen.next_action() => match event {
                 Some(UserAction::Sort(sort)) => picture.sort = sort,
                 Some(UserAction::Drawn) => {}
                 Some(UserAction::Quit) | None => return Ok(()),
             },
             (looker, seen) = &mut looking => {
-                picture.take(seen);
-                looking.set(look_after(EVERY, looker));
+                picture.update(seen);
+                looking.set(sample_after_pause(REFRESH_INTERVAL, looker));
             }
         }
     }
 }
 
-async fn look_after(
+async fn sample_after_pause(
     pause: Duration,
     mut looker: ClusterSampler,
 ) -> (ClusterSampler, Result<ClusterSample, Exit>) {
     clock::sleep(pause).await;
-    let seen = looker.look(screen::size().1).await;
+    let seen = looker.sample(screen::terminal_size().1).await;
     (looker, seen)
 }
 
@@ -124,27 +124,27 @@ struct ClusterSampler {
 
 impl ClusterSampler {
     /// Reads the state of the servers, and as many locks as fit on this many lines.
-    async fn look(&mut self, lines: u16) -> Result<ClusterSample, Exit> {
-        let servers = self.servers().await?;
+    async fn sample(&mut self, lines: u16) -> Result<ClusterSample, Exit> {
+        let servers = self.fetch_servers().await?;
         let when = clock::now();
         let limit = usize::from(lines).clamp(1, PAGE_MAX);
         // Without a leader, one server reports its last known state, with the times as of then.
         let stale = servers.as_ref().is_some_and(|it| it.leader().is_none());
         let locks = &self.locks;
         let query = format!("{locks}?sort=waiting%28%29&limit={limit}&stale={stale}");
-        let get = async |query: &str| http::get_at(&self.addresses, PATIENCE, query).await;
+        let get = async |query: &str| http::get_at(&self.addresses, TIMEOUT, query).await;
         let page = match get(&format!("{query}&reserved=true")).await {
             // Servers of version 0.1 do not know this parameter.
             Err(exit) if exit.code == Code::Usage => get(&query).await?,
             page => page?,
         };
-        let locks = list(&page["locks"]).iter();
+        let locks = array_or_empty(&page["locks"]).iter();
         Ok(ClusterSample {
-            locks: locks.map(LockRow::of).collect(),
+            locks: locks.map(LockRow::from_json).collect(),
             queues: if stale {
                 Vec::new()
             } else {
-                self.queues().await
+                self.fetch_queues().await
             },
             servers,
             when,
@@ -152,13 +152,13 @@ impl ClusterSampler {
     }
 
     /// The state of the servers. `None` if the user may not read it.
-    async fn servers(&mut self) -> Result<Option<ClusterState>, Exit> {
+    async fn fetch_servers(&mut self) -> Result<Option<ClusterState>, Exit> {
         if !self.may_read_servers {
             return Ok(None);
         }
-        match ClusterState::ask(&self.addresses).await {
+        match ClusterState::fetch(&self.addresses).await {
             Ok(servers) => {
-                self.prefer(&servers);
+                self.rank_servers(&servers);
                 Ok(Some(servers))
             }
             Err(exit) if exit.code == Code::NotPermitted => {
@@ -171,8 +171,8 @@ impl ClusterSampler {
 
     /// The work queues, the deepest first. Empty if no server lists them, since servers of an
     /// earlier version have none.
-    async fn queues(&self) -> Vec<QueueView> {
-        let seen = clock::timeout(PATIENCE, self.client.list_queues(Paging::default())).await;
+    async fn fetch_queues(&self) -> Vec<QueueView> {
+        let seen = clock::timeout(TIMEOUT, self.client.list_queues(Paging::default())).await;
         let seen = seen.and_then(Result::ok);
         let mut queues = seen.map_or_else(Vec::new, |seen| seen.value.rows);
         queues.sort_by_key(|queue| std::cmp::Reverse(queue.depth));
@@ -181,7 +181,7 @@ impl ClusterSampler {
 
     /// Sorts the servers: the leader first, then by what they have applied, and unreachable ones
     /// last. Behind a load balancer, their own addresses are left out.
-    fn prefer(&mut self, servers: &ClusterState) {
+    fn rank_servers(&mut self, servers: &ClusterState) {
         let is_own = |at: &String| servers.servers.iter().any(|server| server.http == *at);
         let is_first_own = self.addresses.first().is_some_and(is_own);
         if *self.is_behind_balancer.get_or_insert(!is_first_own) && !is_first_own {

@@ -1,10 +1,10 @@
 //! `user`: manages users, their API keys and their permissions.
 
-use crate::args::{ServiceArgs, ViewArgs, duration};
-use crate::commands::admin::config::{ask, change_text, print_change, read};
-use crate::connect::http::{self, escaped};
+use crate::args::{ServiceArgs, ViewArgs, parse_duration};
+use crate::commands::admin::config::{fetch_and_print, format_change, print_change, send_change};
+use crate::connect::http::{self, percent_encode};
 use crate::output::exit::{Code, Exit};
-use crate::output::json::text;
+use crate::output::json::str_or_empty;
 use crate::output::print;
 use clap::{Args, Subcommand};
 use serde_json::Value;
@@ -93,7 +93,7 @@ pub(crate) enum UserCommand {
 #[derive(Debug, Args)]
 pub(crate) struct NewKeyArgs {
     /// Lifetime of the API key. Default: a year.
-    #[arg(long, value_name = "TIME", value_parser = duration)]
+    #[arg(long, value_name = "TIME", value_parser = parse_duration)]
     ttl: Option<Duration>,
     /// Instead of an API key, write a client certificate to this new file, for `curl --cert FILE --cacert FILE`. If the servers have their own tls.crt, give its CA to --cacert.
     #[arg(long, value_name = "FILE")]
@@ -113,9 +113,9 @@ pub(crate) struct RightArgs {
     service: ServiceArgs,
 }
 
-pub(crate) async fn user(verb: &UserCommand) -> Result<(), Exit> {
+pub(crate) async fn run(verb: &UserCommand) -> Result<(), Exit> {
     match verb {
-        UserCommand::Ls(view) => read(view, "/v1/users", list::show).await,
+        UserCommand::Ls(view) => fetch_and_print(view, "/v1/users", list::print_users).await,
         UserCommand::Add {
             name,
             allow,
@@ -132,10 +132,10 @@ pub(crate) async fn user(verb: &UserCommand) -> Result<(), Exit> {
                 allow
                     .next()
                     .into_iter()
-                    .flat_map(|right| given(right, service)),
+                    .flat_map(|right| right_form_fields(right, service)),
             );
-            new_key("/v1/users", form, key, service).await?;
-            allow_more(name, allow, service).await
+            request_api_key("/v1/users", form, key, service).await?;
+            allow_extra_rights(name, allow, service).await
         }
         UserCommand::Key {
             name,
@@ -144,11 +144,11 @@ pub(crate) async fn user(verb: &UserCommand) -> Result<(), Exit> {
             service,
         } => {
             let form = only.then_some(("only", "true"));
-            let path = format!("{}:key", address(name));
-            new_key(&path, form.into_iter().collect(), key, service).await
+            let path = format!("{}:key", user_path(name));
+            request_api_key(&path, form.into_iter().collect(), key, service).await
         }
         UserCommand::Rm { name, service } => {
-            print_change(&ask("DELETE", &address(name), Vec::new(), None, service).await?)
+            print_change(&send_change("DELETE", &user_path(name), Vec::new(), None, service).await?)
         }
         UserCommand::Allow {
             given,
@@ -156,52 +156,60 @@ pub(crate) async fn user(verb: &UserCommand) -> Result<(), Exit> {
             rate,
         } => {
             let limits = [("max_locks", max_locks), ("rate", rate)];
-            change(given, "allow", &limits).await?;
+            change_right(given, "allow", &limits).await?;
             warn_if_unknown(given).await;
             Ok(())
         }
-        UserCommand::Disallow(given) => change(given, "disallow", &[]).await,
+        UserCommand::Disallow(given) => change_right(given, "disallow", &[]).await,
     }
 }
 
-fn address(name: &str) -> String {
-    format!("/v1/users/{}", escaped(name))
+fn user_path(name: &str) -> String {
+    format!("/v1/users/{}", percent_encode(name))
 }
 
 /// The fields for a right and its zone. The right of an admin applies to all zones.
-fn given<'a>(right: &'a str, service: &'a ServiceArgs) -> Vec<(&'static str, &'a str)> {
+fn right_form_fields<'a>(right: &'a str, service: &'a ServiceArgs) -> Vec<(&'static str, &'a str)> {
     let is_admin = right.trim().eq_ignore_ascii_case("admin");
     let zone = (!is_admin).then_some(("zone", service.zone.as_str()));
     [("right", right)].into_iter().chain(zone).collect()
 }
 
-async fn change(
+async fn change_right(
     of: &RightArgs,
     verb: &str,
     limits: &[(&str, &Option<String>)],
 ) -> Result<(), Exit> {
-    let path = format!("{}:{verb}", address(&of.name));
-    let mut form = given(&of.right, &of.service);
+    let path = format!("{}:{verb}", user_path(&of.name));
+    let mut form = right_form_fields(&of.right, &of.service);
     for (name, limit) in limits {
         form.extend(limit.as_deref().map(|limit| (*name, limit)));
     }
-    let change = change_text(&ask("POST", &path, form, None, &of.service).await?);
-    let (name, right) = (print::text(&of.name), print::text(&of.right));
-    print::line(format!("{change}   {verb}ed for {name}: {right}"))
+    let change = format_change(&send_change("POST", &path, form, None, &of.service).await?);
+    let (name, right) = (print::safe_text(&of.name), print::safe_text(&of.right));
+    print::print_line(format!("{change}   {verb}ed for {name}: {right}"))
 }
 
 /// Gives a new user further permissions. The request that adds a user carries only one.
-async fn allow_more(
+async fn allow_extra_rights(
     name: &str,
     rights: impl Iterator<Item = &str>,
     service: &ServiceArgs,
 ) -> Result<(), Exit> {
-    let path = format!("{}:allow", address(name));
+    let path = format!("{}:allow", user_path(name));
     for right in rights {
-        if let Err(mut exit) = ask("POST", &path, given(right, service), None, service).await {
+        if let Err(mut exit) = send_change(
+            "POST",
+            &path,
+            right_form_fields(right, service),
+            None,
+            service,
+        )
+        .await
+        {
             exit.message = format!(
                 "user {name} was added, but without '{}' and the permissions after it; add them with `tenure user allow`: {exit}",
-                print::text(right)
+                print::safe_text(right)
             );
             return Err(exit);
         }
@@ -216,19 +224,20 @@ async fn warn_if_unknown(of: &RightArgs) {
     if name.ends_with('*') || name.starts_with("cert:") {
         return;
     }
-    let has_key = |user: &Value| user["user"] == name && !print::list(&user["api_keys"]).is_empty();
+    let has_key =
+        |user: &Value| user["user"] == name && !print::array_or_empty(&user["api_keys"]).is_empty();
     if let Ok(users) = http::get(&of.service, "/v1/users").await
-        && !print::list(&users["users"]).iter().any(has_key)
+        && !print::array_or_empty(&users["users"]).iter().any(has_key)
     {
         eprintln!(
             "tenure: warning: there is no user {name}. Add it with `tenure user add {}`, or undo a typing error with `tenure user rm {}`",
-            shell_quote::word(name),
-            shell_quote::word(&of.name)
+            shell_quote::quote(name),
+            shell_quote::quote(&of.name)
         );
     }
 }
 
-async fn new_key(
+async fn request_api_key(
     path: &str,
     mut form: Vec<(&str, &str)>,
     key: &NewKeyArgs,
@@ -237,7 +246,7 @@ async fn new_key(
     let ttl = key.ttl.map(|ttl| format!("{}ms", ttl.as_millis()));
     form.extend(ttl.as_deref().map(|ttl| ("ttl", ttl)));
     form.extend(key.cert.is_some().then_some(("certificate", "true")));
-    let added = ask("POST", path, form, None, service);
+    let added = send_change("POST", path, form, None, service);
     let added = match &key.cert {
         Some(file) => save_certificate(file, added).await?,
         None => added.await?,
@@ -250,7 +259,7 @@ async fn new_key(
     }
     match key.cert {
         Some(_) => print_change(&added),
-        None => print::line(text(&added["api_key"])),
+        None => print::print_line(str_or_empty(&added["api_key"])),
     }
 }
 
@@ -260,12 +269,12 @@ async fn save_certificate(
     path: &Path,
     added: impl Future<Output = Result<Value, Exit>>,
 ) -> Result<Value, Exit> {
-    let system = Exit::about(Code::System, path.display());
+    let system = Exit::with_subject(Code::System, path.display());
     let mut options = OpenOptions::new();
     let file = options.write(true).create_new(true).mode(0o600).open(path);
     let mut file = file.map_err(&system)?;
     let saved = added.await.and_then(|added| {
-        let written = file.write_all(text(&added["certificate"]).as_bytes());
+        let written = file.write_all(str_or_empty(&added["certificate"]).as_bytes());
         written.and_then(|()| file.sync_all()).map_err(&system)?;
         Ok(added)
     });

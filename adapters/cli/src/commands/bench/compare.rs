@@ -2,17 +2,17 @@
 //! same cycles in turn with this program and with the others.
 
 use super::local_cluster::LocalCluster;
-use super::paired_runs::{Comparison, take_turns};
+use super::paired_runs::{Comparison, measure_in_turns};
 use super::{BenchArgs, BenchServers, ClientProtocol, etcd, redis};
 use crate::output::exit::Exit;
 use std::rc::Rc;
 
-pub(super) const fn is_asked_for(bench: &BenchArgs) -> bool {
+pub(super) const fn is_requested(bench: &BenchArgs) -> bool {
     bench.against.is_some() || bench.against_http || bench.etcd.is_some() || bench.redis.is_some()
 }
 
 pub(super) async fn measure(bench: &BenchArgs) -> Result<Comparison, Exit> {
-    let speaks = ClientProtocol::of(bench);
+    let speaks = ClientProtocol::from_args(bench);
     let own: Rc<dyn BenchServers> = Rc::new(LocalCluster::start(bench).await?);
     let mut sides = vec![("tenure", speaks, Rc::clone(&own))];
     if let Some(program) = &bench.etcd {
@@ -20,15 +20,15 @@ pub(super) async fn measure(bench: &BenchArgs) -> Result<Comparison, Exit> {
             ClientProtocol::Native => ClientProtocol::EtcdGrpc,
             _ => ClientProtocol::EtcdGateway,
         };
-        let servers = etcd::start(bench, program, speaks).await?;
+        let servers = etcd::start_cluster(bench, program, speaks).await?;
         sides.push(("etcd", speaks, Rc::new(servers)));
     }
     if let Some(program) = &bench.redis {
-        let server = redis::start(bench, program).await?;
+        let server = redis::start_server(bench, program).await?;
         sides.push(("redis", ClientProtocol::Redis, Rc::new(server)));
     }
     if let Some(program) = &bench.against {
-        let servers = LocalCluster::start_other(bench, program).await?;
+        let servers = LocalCluster::start_other_build(bench, program).await?;
         sides.push(("other", speaks, Rc::new(servers)));
     }
     if bench.against_http {
@@ -37,5 +37,5 @@ pub(super) async fn measure(bench: &BenchArgs) -> Result<Comparison, Exit> {
     let sides = sides
         .iter()
         .map(|(name, speaks, servers)| (*name, *speaks, &**servers));
-    take_turns(bench, &sides.collect::<Vec<_>>()).await
+    measure_in_turns(bench, &sides.collect::<Vec<_>>()).await
 }

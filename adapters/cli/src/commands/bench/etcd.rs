@@ -2,8 +2,8 @@
 //! itself.
 
 use super::foreign_cluster::ForeignCluster;
-use super::grpc_client::{GrpcConnection, bytes_field, number_field, value_of};
-use super::http_client::{HttpConnection, text_of};
+use super::grpc_client::{GrpcConnection, decode_field, encode_bytes_field, encode_number_field};
+use super::http_client::{HttpConnection, json_text_field};
 use super::{BenchArgs, ClientProtocol};
 use crate::output::exit::Exit;
 use std::io;
@@ -19,7 +19,7 @@ const NAME_LETTERS: usize = 12;
 /// Longer than any run.
 const LEASE_SECONDS: u64 = 3600;
 
-pub(super) async fn start(
+pub(super) async fn start_cluster(
     bench: &BenchArgs,
     program: &Path,
     speaks: ClientProtocol,
@@ -57,20 +57,24 @@ pub(super) struct GrpcClient {
 impl GrpcClient {
     pub(super) async fn connect(endpoint: SocketAddr, name: &str) -> io::Result<Self> {
         let mut conn = GrpcConnection::connect(endpoint).await?;
-        let ttl = number_field(1, LEASE_SECONDS);
+        let ttl = encode_number_field(1, LEASE_SECONDS);
         let granted = conn.call("/etcdserverpb.Lease/LeaseGrant", &ttl).await?;
-        let (lease, _) = value_of(&granted, 2)?;
-        let lock_request = [bytes_field(1, name.as_bytes()), number_field(2, lease)].concat();
+        let (lease, _) = decode_field(&granted, 2)?;
+        let lock_request = [
+            encode_bytes_field(1, name.as_bytes()),
+            encode_number_field(2, lease),
+        ]
+        .concat();
         Ok(Self { conn, lock_request })
     }
 
     /// Takes and releases the client's lock. Returns the time at which it held the lock.
-    pub(super) async fn cycle(&mut self) -> io::Result<HostTime> {
+    pub(super) async fn lock_and_release(&mut self) -> io::Result<HostTime> {
         let Self { conn, lock_request } = self;
         let locked = conn.call("/v3lockpb.Lock/Lock", lock_request).await?;
         let held = clock::now();
-        let (_, key) = value_of(&locked, 2)?;
-        conn.call("/v3lockpb.Lock/Unlock", &bytes_field(1, key))
+        let (_, key) = decode_field(&locked, 2)?;
+        conn.call("/v3lockpb.Lock/Unlock", &encode_bytes_field(1, key))
             .await?;
         Ok(held)
     }
@@ -92,15 +96,18 @@ impl GatewayClient {
         );
         let ttl = format!(r#"{{"TTL":{LEASE_SECONDS}}}"#);
         let granted = post(&mut conn, &host, "/v3/lease/grant", &ttl).await?;
-        let (lease, name) = (text_of(&granted, "ID")?, format!("{name:0>NAME_LETTERS$}"));
+        let (lease, name) = (
+            json_text_field(&granted, "ID")?,
+            format!("{name:0>NAME_LETTERS$}"),
+        );
         let wanted = format!(r#"{{"name":"{name}","lease":"{lease}"}}"#);
         Ok(Self { conn, host, wanted })
     }
 
     /// Takes and releases the client's lock. Returns the time at which it held the lock.
-    pub(super) async fn cycle(&mut self) -> io::Result<HostTime> {
+    pub(super) async fn lock_and_release(&mut self) -> io::Result<HostTime> {
         let Self { conn, host, wanted } = self;
-        let key = text_of(&post(conn, host, "/v3/lock/lock", wanted).await?, "key")?;
+        let key = json_text_field(&post(conn, host, "/v3/lock/lock", wanted).await?, "key")?;
         let held = clock::now();
         let key = format!(r#"{{"key":"{key}"}}"#);
         post(conn, host, "/v3/lock/unlock", &key).await?;
@@ -111,5 +118,5 @@ impl GatewayClient {
 async fn post(conn: &mut HttpConnection, host: &str, path: &str, body: &str) -> io::Result<String> {
     let length = body.len();
     let head = format!("POST {path} HTTP/1.1\r\nHost: {host}\r\nContent-Length: {length}\r\n\r\n");
-    conn.ask(&[&head, body]).await
+    conn.call(&[&head, body]).await
 }

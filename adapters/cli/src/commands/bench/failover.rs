@@ -9,12 +9,12 @@
 
 use super::local_cluster::LocalCluster;
 use super::native_client::NativeClient;
-use super::{BenchArgs, BenchResult, ClientProtocol, no_service};
+use super::{BenchArgs, BenchResult, ClientProtocol, no_service_error};
 use crate::output::exit::Exit;
 use rustix::process::Signal;
 use std::time::Duration;
 use tenure_rt::clock;
-use tenure_server::console::progress::timed;
+use tenure_server::console::progress::show_elapsed;
 
 /// The pause between two failovers, in which the servers find each other again.
 const SETTLE: Duration = Duration::from_millis(500);
@@ -35,34 +35,34 @@ pub(super) struct FailoverReport {
 pub(super) async fn measure(bench: &BenchArgs, times: u16) -> Result<FailoverReport, Exit> {
     let mut own = LocalCluster::start_for_faults(bench, "--failover").await?;
     Ok(FailoverReport {
-        servers: own.count(),
-        killed: all("Killing the leader", times, async || {
+        servers: own.server_count(),
+        killed: repeat_measurement("Killing the leader", times, async || {
             fail_leader(&mut own, Signal::KILL).await
         })
         .await?,
-        stopped: all("Stopping the leader", times, async || {
+        stopped: repeat_measurement("Stopping the leader", times, async || {
             fail_leader(&mut own, Signal::STOP).await
         })
         .await?,
-        follower_killed: all("Killing a follower", times, async || {
+        follower_killed: repeat_measurement("Killing a follower", times, async || {
             fail_follower(&mut own, Signal::KILL).await
         })
         .await?,
-        follower_stopped: all("Stopping a follower", times, async || {
+        follower_stopped: repeat_measurement("Stopping a follower", times, async || {
             fail_follower(&mut own, Signal::STOP).await
         })
         .await?,
     })
 }
 
-async fn all(
+async fn repeat_measurement(
     what: &str,
     times: u16,
     mut one: impl AsyncFnMut() -> Result<Duration, Exit>,
 ) -> Result<Vec<Duration>, Exit> {
     let mut took = Vec::new();
     for number in 1..=times {
-        took.push(timed(&format!("{what} ({number} of {times})"), one()).await?);
+        took.push(show_elapsed(&format!("{what} ({number} of {times})"), one()).await?);
     }
     took.sort_unstable();
     Ok(took)
@@ -70,37 +70,41 @@ async fn all(
 
 /// Measures one failover, after `fault` has killed or stopped the leader.
 async fn fail_leader(own: &mut LocalCluster, fault: Signal) -> Result<Duration, Exit> {
-    let leader = own.leader().await?;
-    let other = (leader + 1) % own.count();
+    let leader = own.wait_for_leader().await?;
+    let other = (leader + 1) % own.server_count();
     let endpoint = own.endpoints(ClientProtocol::Native)[other];
     let client = NativeClient::connect(endpoint, "bench/failover").await;
-    let mut client = client.map_err(no_service)?;
+    let mut client = client.map_err(no_service_error)?;
     clock::sleep(SETTLE).await;
     let begin = clock::now();
     own.servers[leader].signal(fault)?;
-    let took = client.cycle().await.map_err(no_service)?.since(begin);
+    let took = client
+        .lock_and_release()
+        .await
+        .map_err(no_service_error)?
+        .since(begin);
     match fault {
         Signal::KILL => own.restart(leader)?,
         _ => own.servers[leader].signal(Signal::CONT)?,
     }
-    own.servers[leader].follows()?;
+    own.servers[leader].wait_until_follower()?;
     Ok(took)
 }
 
 /// Measures the longest cycle after `fault` has killed or stopped the follower with the lowest number.
 async fn fail_follower(own: &mut LocalCluster, fault: Signal) -> Result<Duration, Exit> {
     clock::sleep(SETTLE).await;
-    let leader = own.leader().await?;
+    let leader = own.wait_for_leader().await?;
     let follower = usize::from(leader == 0);
     let endpoint = own.endpoints(ClientProtocol::Native)[leader];
     let client = NativeClient::connect(endpoint, "bench/failover").await;
-    let mut client = client.map_err(no_service)?;
+    let mut client = client.map_err(no_service_error)?;
     longest_cycle(&mut client).await?;
     own.servers[follower].signal(fault)?;
     let took = longest_cycle(&mut client).await?;
     if fault == Signal::KILL {
         own.restart(follower)?;
-        own.servers[follower].follows()?;
+        own.servers[follower].wait_until_follower()?;
     } else {
         own.servers[follower].signal(Signal::CONT)?;
     }
@@ -111,7 +115,7 @@ async fn longest_cycle(client: &mut NativeClient) -> Result<Duration, Exit> {
     let mut longest = Duration::ZERO;
     for _ in 0..CYCLES {
         let begin = clock::now();
-        client.cycle().await.map_err(no_service)?;
+        client.lock_and_release().await.map_err(no_service_error)?;
         longest = longest.max(clock::now().since(begin));
     }
     Ok(longest)
@@ -135,7 +139,7 @@ impl FailoverReport {
 }
 
 impl BenchResult for FailoverReport {
-    fn json(&self) -> String {
+    fn to_json(&self) -> String {
         let row = |(name, _, middle, worst)| {
             format!("\"{name}_p50_ms\":{middle:.1},\"{name}_worst_ms\":{worst:.1}")
         };
@@ -145,7 +149,7 @@ impl BenchResult for FailoverReport {
     }
 
     /// The result as a table, in milliseconds.
-    fn table(&self) -> String {
+    fn to_table(&self) -> String {
         let row = |(name, times, middle, worst): (&str, _, _, _)| {
             let name = name.trim_start_matches("follower_");
             format!("{name:<10}{times:>6}{middle:>10.1}{worst:>10.1}\n")
@@ -176,8 +180,8 @@ mod tests {
                       \"stopped_p50_ms\":300.0,\"stopped_worst_ms\":400.0,\
                       \"follower_killed_p50_ms\":2.0,\"follower_killed_worst_ms\":2.0,\
                       \"follower_stopped_p50_ms\":3.0,\"follower_stopped_worst_ms\":3.0}\n";
-        assert_eq!(report.json(), wanted);
-        let table = report.table();
+        assert_eq!(report.to_json(), wanted);
+        let table = report.to_table();
         let words = |line: &str| {
             line.split_whitespace()
                 .map(str::to_owned)

@@ -1,7 +1,7 @@
 //! The servers of another product that a bench starts: processes on loopback, with files in a
 //! temporary folder.
 
-use super::local_cluster::{ChildGuard, PATIENCE, TempFolder, free_ports};
+use super::local_cluster::{ChildGuard, TIMEOUT, TempFolder, find_free_ports};
 use super::resource_usage::{ResourceUsage, ServerCounters};
 use super::{BenchArgs, BenchClient, BenchServers, ClientProtocol, Target};
 use crate::output::exit::{Code, Exit};
@@ -35,11 +35,11 @@ impl ForeignCluster {
         count: u16,
     ) -> Result<Self, Exit> {
         let no_ports = || Exit::system(format!("no free ports for {product}"));
-        let first_port = free_ports(count).ok_or_else(no_ports)?;
+        let first_port = find_free_ports(count).ok_or_else(no_ports)?;
         let name = format!("{product}-bench-{}", std::process::id());
         let folder = bench.data.join(name);
         tenure_server::create_private_folder(&folder)
-            .map_err(Exit::about(Code::System, folder.display()))?;
+            .map_err(Exit::with_subject(Code::System, folder.display()))?;
         Ok(Self {
             processes: Vec::new(),
             folder: TempFolder(folder),
@@ -64,31 +64,33 @@ impl ForeignCluster {
 
     pub(super) fn spawn(&mut self, command: &mut Command) -> Result<(), Exit> {
         let child = command.stdin(Stdio::null()).stdout(Stdio::null()).spawn();
-        let child = child.map_err(Exit::about(Code::Config, &self.subject))?;
+        let child = child.map_err(Exit::with_subject(Code::Config, &self.subject))?;
         self.processes.push(ChildGuard(child));
         Ok(())
     }
 
     /// Waits until each server grants a lock.
     pub(super) async fn wait_until_serving(&mut self, speaks: ClientProtocol) -> Result<(), Exit> {
-        let (target, until) = (self.target(speaks), clock::now().plus(PATIENCE));
+        let (target, until) = (self.target(speaks), clock::now().plus(TIMEOUT));
         for number in 0..self.count.into() {
             let key = format!("first/{number}");
             let cycle = async || {
                 BenchClient::connect(&target, &key, number)
                     .await?
-                    .cycle()
+                    .lock_and_release()
                     .await
             };
             loop {
-                let error = match clock::timeout(PATIENCE, cycle()).await {
+                let error = match clock::timeout(TIMEOUT, cycle()).await {
                     Some(Ok(_)) => break,
                     Some(Err(error)) => error,
                     None => std::io::ErrorKind::TimedOut.into(),
                 };
                 self.check_running()?;
                 if clock::now() >= until {
-                    return Err(Exit::about(Code::NoService, &self.subject)(error).with_reason());
+                    return Err(
+                        Exit::with_subject(Code::NoService, &self.subject)(error).mark_has_reason()
+                    );
                 }
                 clock::sleep(RETRY_PAUSE).await;
             }
@@ -102,7 +104,7 @@ impl ForeignCluster {
                 let what = format!(
                     "it exited during startup ({status}): check that it is the server's program"
                 );
-                return Err(Exit::about(Code::Config, &self.subject)(what));
+                return Err(Exit::with_subject(Code::Config, &self.subject)(what));
             }
         }
         Ok(())
@@ -128,7 +130,10 @@ impl BenchServers for ForeignCluster {
     fn usage(&self) -> Result<ResourceUsage, Exit> {
         let mut total = ResourceUsage::default();
         for ChildGuard(child) in &self.processes {
-            total = total.plus(&ResourceUsage::of(child.id(), &ServerCounters::default())?);
+            total = total.plus(&ResourceUsage::from_process(
+                child.id(),
+                &ServerCounters::default(),
+            )?);
         }
         Ok(total)
     }

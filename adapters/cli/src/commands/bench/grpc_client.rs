@@ -69,21 +69,21 @@ impl GrpcConnection {
     }
 }
 
-pub(super) fn number_field(field: u64, number: u64) -> Vec<u8> {
-    [tag(field, VARINT), varint(number)].concat()
+pub(super) fn encode_number_field(field: u64, number: u64) -> Vec<u8> {
+    [encode_tag(field, VARINT), encode_varint(number)].concat()
 }
 
-pub(super) fn bytes_field(field: u64, bytes: &[u8]) -> Vec<u8> {
-    let length = varint(bytes.len() as u64);
-    [&tag(field, LENGTH_DELIMITED), &length, bytes].concat()
+pub(super) fn encode_bytes_field(field: u64, bytes: &[u8]) -> Vec<u8> {
+    let length = encode_varint(bytes.len() as u64);
+    [&encode_tag(field, LENGTH_DELIMITED), &length, bytes].concat()
 }
 
-fn tag(field: u64, wire_type: u64) -> Vec<u8> {
-    varint((field << 3) | wire_type)
+fn encode_tag(field: u64, wire_type: u64) -> Vec<u8> {
+    encode_varint((field << 3) | wire_type)
 }
 
 /// A field of a message: for a number, that and no bytes; for bytes, their length and the bytes.
-pub(super) fn value_of(message: &[u8], field: u64) -> io::Result<(u64, &[u8])> {
+pub(super) fn decode_field(message: &[u8], field: u64) -> io::Result<(u64, &[u8])> {
     let mut rest = message;
     let mut next_field = || {
         let (tag, number) = (read_varint(&mut rest)?, read_varint(&mut rest)?);
@@ -99,7 +99,7 @@ pub(super) fn value_of(message: &[u8], field: u64) -> io::Result<(u64, &[u8])> {
     Ok(found.ok_or_else(missing)?.1)
 }
 
-fn varint(mut number: u64) -> Vec<u8> {
+fn encode_varint(mut number: u64) -> Vec<u8> {
     let mut bytes = Vec::new();
     while number >= 0x80 {
         bytes.push(number as u8 | 0x80);
@@ -123,18 +123,22 @@ fn read_varint(bytes: &mut &[u8]) -> Option<u64> {
 
 #[cfg(test)]
 mod tests {
-    use super::{bytes_field, number_field, value_of};
+    use super::{decode_field, encode_bytes_field, encode_number_field};
 
     #[test]
     fn fields_are_written_and_found() {
-        assert_eq!(number_field(1, 150), [0x08, 0x96, 0x01]);
-        assert_eq!(bytes_field(2, b"ab"), [0x12, 2, b'a', b'b']);
-        let message = [bytes_field(1, &[7; 200]), number_field(2, u64::MAX)].concat();
-        assert_eq!(value_of(&message, 1).unwrap(), (200, &[7; 200][..]));
-        assert_eq!(value_of(&message, 2).unwrap().0, u64::MAX);
-        assert!(value_of(&message, 3).is_err());
+        assert_eq!(encode_number_field(1, 150), [0x08, 0x96, 0x01]);
+        assert_eq!(encode_bytes_field(2, b"ab"), [0x12, 2, b'a', b'b']);
+        let message = [
+            encode_bytes_field(1, &[7; 200]),
+            encode_number_field(2, u64::MAX),
+        ]
+        .concat();
+        assert_eq!(decode_field(&message, 1).unwrap(), (200, &[7; 200][..]));
+        assert_eq!(decode_field(&message, 2).unwrap().0, u64::MAX);
+        assert!(decode_field(&message, 3).is_err());
         for cut in 0..message.len() {
-            assert!(value_of(&message[..cut], 2).is_err(), "{cut}");
+            assert!(decode_field(&message[..cut], 2).is_err(), "{cut}");
         }
     }
 }

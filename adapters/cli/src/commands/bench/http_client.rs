@@ -17,10 +17,10 @@ pub(super) struct HttpConnection {
 
 impl HttpConnection {
     pub(super) async fn connect(endpoint: SocketAddr) -> io::Result<Self> {
-        Self::connect_by(&Dialer::PLAIN, endpoint).await
+        Self::connect_with(&Dialer::PLAIN, endpoint).await
     }
 
-    async fn connect_by(dialer: &Dialer, endpoint: SocketAddr) -> io::Result<Self> {
+    async fn connect_with(dialer: &Dialer, endpoint: SocketAddr) -> io::Result<Self> {
         Ok(Self {
             stream: dialer.connect(endpoint).await?,
             input: BytesMut::new(),
@@ -30,27 +30,27 @@ impl HttpConnection {
 
     /// Sends a request that consists of these parts. Returns the body of its answer, which must
     /// have status 200.
-    pub(super) async fn ask(&mut self, request: &[&str]) -> io::Result<String> {
-        self.say(request).await?;
-        let head = self.head().await?;
+    pub(super) async fn call(&mut self, request: &[&str]) -> io::Result<String> {
+        self.send(request).await?;
+        let head = self.read_head().await?;
         let mut lines = head.lines();
         let length = lines.find_map(|line| line.strip_prefix("content-length:"));
         let length: Option<usize> = length.and_then(|text| text.trim().parse().ok());
-        let length = length.ok_or_else(|| unexpected(&head))?;
+        let length = length.ok_or_else(|| unexpected_answer(&head))?;
         while self.input.len() < length {
-            self.more().await?;
+            self.fill_buffer().await?;
         }
         let body = String::from_utf8_lossy(&self.input[..length]).into_owned();
         self.input.advance(length);
         if head.starts_with("http/1.1 200 ") {
             Ok(body)
         } else {
-            Err(unexpected(&format!("{head}{body}")))
+            Err(unexpected_answer(&format!("{head}{body}")))
         }
     }
 
     /// Sends a request that consists of these parts.
-    pub(super) async fn say(&mut self, request: &[&str]) -> io::Result<()> {
+    pub(super) async fn send(&mut self, request: &[&str]) -> io::Result<()> {
         for part in request {
             self.output.extend_from_slice(part.as_bytes());
         }
@@ -58,19 +58,19 @@ impl HttpConnection {
     }
 
     /// Reads the head of an answer, in lower case.
-    pub(super) async fn head(&mut self) -> io::Result<String> {
+    pub(super) async fn read_head(&mut self) -> io::Result<String> {
         let head_len = loop {
             if let Some(at) = self.input.windows(4).position(|four| four == b"\r\n\r\n") {
                 break at + 4;
             }
-            self.more().await?;
+            self.fill_buffer().await?;
         };
         let head = String::from_utf8_lossy(&self.input[..head_len]).to_ascii_lowercase();
         self.input.advance(head_len);
         Ok(head)
     }
 
-    async fn more(&mut self) -> io::Result<()> {
+    async fn fill_buffer(&mut self) -> io::Result<()> {
         match self.stream.read(&mut self.input).await? {
             0 => Err(io::ErrorKind::UnexpectedEof.into()),
             _ => Ok(()),
@@ -96,7 +96,7 @@ impl HttpClient {
             headers += &format!("Authorization: Bearer {}\r\n", api_key.0);
         }
         Ok(Self {
-            conn: HttpConnection::connect_by(dialer, endpoint).await?,
+            conn: HttpConnection::connect_with(dialer, endpoint).await?,
             acquire: format!(
                 "POST /v1/locks/{key}?holder=bench-{number}&wait=600s&ttl=60s HTTP/1.1\r\n\
                  Host: {endpoint}\r\n{headers}\r\n"
@@ -106,25 +106,26 @@ impl HttpClient {
     }
 
     /// Takes and releases the client's lock. Returns the time at which it held the lock.
-    pub(super) async fn cycle(&mut self) -> io::Result<HostTime> {
-        let token = text_of(&self.conn.ask(&[&self.acquire]).await?, "token")?;
+    pub(super) async fn lock_and_release(&mut self) -> io::Result<HostTime> {
+        let token = json_text_field(&self.conn.call(&[&self.acquire]).await?, "token")?;
         let held = clock::now();
         let proof = ["Lock-Token: ", &token, "\r\n\r\n"].concat();
-        let body = self.conn.ask(&[&self.release, &proof]).await?;
+        let body = self.conn.call(&[&self.release, &proof]).await?;
         match body.contains("\"already\":false") {
             true => Ok(held),
-            false => Err(unexpected(&body)),
+            false => Err(unexpected_answer(&body)),
         }
     }
 }
 
 /// The first text field with this name in a JSON document.
-pub(super) fn text_of(document: &str, name: &str) -> io::Result<String> {
+pub(super) fn json_text_field(document: &str, name: &str) -> io::Result<String> {
     let found = document.split(&format!("\"{name}\":\"")).nth(1);
     let text = found.and_then(|rest| rest.split('"').next());
-    text.map(str::to_owned).ok_or_else(|| unexpected(document))
+    text.map(str::to_owned)
+        .ok_or_else(|| unexpected_answer(document))
 }
 
-fn unexpected(answer: &str) -> io::Error {
+fn unexpected_answer(answer: &str) -> io::Error {
     io::Error::other(format!("unexpected answer: {answer}"))
 }

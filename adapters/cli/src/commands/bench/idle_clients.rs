@@ -3,9 +3,11 @@
 //! how much memory each of them takes at the server.
 
 use super::http_client::HttpConnection;
-use super::local_cluster::{LocalCluster, PATIENCE};
+use super::local_cluster::{LocalCluster, TIMEOUT};
 use super::paired_runs::Comparison;
-use super::{BenchArgs, BenchServers as _, ClientProtocol, count, no_service, turn};
+use super::{
+    BenchArgs, BenchServers as _, ClientProtocol, measure_servers, no_service_error, turn_label,
+};
 use crate::output::exit::Exit;
 use std::io;
 use std::net::SocketAddr;
@@ -16,7 +18,7 @@ const SIDES: [&str; 2] = ["alone", "beside the crowd"];
 /// The lock for which the crowd waits.
 const LOCK: &str = "crowd/one";
 /// How often the bench checks whether all of them wait.
-const LOOK: Duration = Duration::from_millis(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// The files and connections that the bench needs besides those of its clients and the crowd.
 const OWN_DESCRIPTORS: usize = 64;
 
@@ -32,29 +34,37 @@ pub(super) async fn measure(bench: &BenchArgs) -> Result<Comparison, Exit> {
     }
     let own = LocalCluster::start(bench).await?;
     let at = own.endpoints(ClientProtocol::Http)[0];
-    let mut holder = HttpConnection::connect(at).await.map_err(no_service)?;
-    let take = request("POST", &format!("/v1/locks/{LOCK}?ttl=none"), at);
-    holder.ask(&[&take]).await.map_err(no_service)?;
+    let mut holder = HttpConnection::connect(at)
+        .await
+        .map_err(no_service_error)?;
+    let take = stream_request("POST", &format!("/v1/locks/{LOCK}?ttl=none"), at);
+    holder.call(&[&take]).await.map_err(no_service_error)?;
     let (mut rounds, mut first) = (Vec::new(), None);
     for round in 1..=bench.rounds {
-        let turns = SIDES.map(|side| turn(bench, round, side));
-        let alone = count(bench, ClientProtocol::of(bench), &own, &turns[0]).await?;
+        let turns = SIDES.map(|side| turn_label(bench, round, side));
+        let alone =
+            measure_servers(bench, ClientProtocol::from_args(bench), &own, &turns[0]).await?;
         let before = own.usage()?.rss_bytes;
         let wait = |number| format!("/v1/locks/{LOCK}?holder=waiter-{number}&wait=1h");
-        let waiting = open(waiters, at, "POST", wait).await.map_err(no_service)?;
-        all_wait(waiters, at).await?;
+        let waiting = open_connections(waiters, at, "POST", wait)
+            .await
+            .map_err(no_service_error)?;
+        wait_until_queued(waiters, at).await?;
         let between = own.usage()?.rss_bytes;
-        let listening = listen(listeners, at).await.map_err(no_service)?;
+        let listening = start_listeners(listeners, at)
+            .await
+            .map_err(no_service_error)?;
         let after = own.usage()?.rss_bytes;
         // Later rounds reuse the memory of earlier ones, so only the first shows how much each
         // takes.
         first.get_or_insert((
-            each(waiters, before, between),
-            each(listeners, between, after),
+            growth_per_client(waiters, before, between),
+            growth_per_client(listeners, between, after),
         ));
-        let beside = count(bench, ClientProtocol::of(bench), &own, &turns[1]).await?;
+        let beside =
+            measure_servers(bench, ClientProtocol::from_args(bench), &own, &turns[1]).await?;
         drop((waiting, listening));
-        all_wait(0, at).await?;
+        wait_until_queued(0, at).await?;
         rounds.push(vec![alone, beside]);
     }
     let (a_waiter, a_listener) = first.unwrap_or_default();
@@ -71,18 +81,18 @@ pub(super) async fn measure(bench: &BenchArgs) -> Result<Comparison, Exit> {
     })
 }
 
-fn each(count: usize, before: u64, after: u64) -> u64 {
+fn growth_per_client(count: usize, before: u64, after: u64) -> u64 {
     after.saturating_sub(before) / count.max(1) as u64
 }
 
 /// A request that accepts an event stream.
-fn request(method: &str, target: &str, at: SocketAddr) -> String {
+fn stream_request(method: &str, target: &str, at: SocketAddr) -> String {
     let accept = "Accept: text/event-stream";
     format!("{method} {target} HTTP/1.1\r\nHost: {at}\r\n{accept}\r\nContent-Length: 0\r\n\r\n")
 }
 
 /// Opens `count` connections, and sends a request on each. `target` gets its number.
-async fn open(
+async fn open_connections(
     count: usize,
     at: SocketAddr,
     method: &str,
@@ -91,7 +101,8 @@ async fn open(
     let mut all = Vec::with_capacity(count);
     for number in 0..count {
         let mut one = HttpConnection::connect(at).await?;
-        one.say(&[&request(method, &target(number), at)]).await?;
+        one.send(&[&stream_request(method, &target(number), at)])
+            .await?;
         all.push(one);
     }
     Ok(all)
@@ -99,28 +110,30 @@ async fn open(
 
 /// Makes `count` clients follow events: half of them those of the lock, and half those of its whole
 /// folder, which costs a server more.
-async fn listen(count: usize, at: SocketAddr) -> io::Result<Vec<HttpConnection>> {
+async fn start_listeners(count: usize, at: SocketAddr) -> io::Result<Vec<HttpConnection>> {
     let of = ["lock=crowd/one", "prefix=crowd/"];
     let events = |number: usize| format!("/v1/events?{}", of[number % 2]);
-    let mut all = open(count, at, "GET", events).await?;
+    let mut all = open_connections(count, at, "GET", events).await?;
     for one in &mut all {
-        one.head().await?;
+        one.read_head().await?;
     }
     Ok(all)
 }
 
 /// Waits until `count` clients wait for the lock.
-async fn all_wait(count: usize, at: SocketAddr) -> Result<(), Exit> {
-    let mut asks = HttpConnection::connect(at).await.map_err(no_service)?;
-    let look = request("GET", &format!("/v1/locks/{LOCK}"), at);
+async fn wait_until_queued(count: usize, at: SocketAddr) -> Result<(), Exit> {
+    let mut asks = HttpConnection::connect(at)
+        .await
+        .map_err(no_service_error)?;
+    let look = stream_request("GET", &format!("/v1/locks/{LOCK}"), at);
     let wanted = format!("\"waiting\":{count}}}");
-    let until = clock::now().plus(PATIENCE);
+    let until = clock::now().plus(TIMEOUT);
     while clock::now() < until {
-        let lock = asks.ask(&[&look]).await.map_err(no_service)?;
+        let lock = asks.call(&[&look]).await.map_err(no_service_error)?;
         if lock.contains(&wanted) {
             return Ok(());
         }
-        clock::sleep(LOOK).await;
+        clock::sleep(POLL_INTERVAL).await;
     }
     let message = format!("fewer than {count} clients wait for the lock");
     Err(Exit::system(message))

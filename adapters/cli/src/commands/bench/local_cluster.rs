@@ -4,7 +4,7 @@ use super::native_client::NativeClient;
 use super::resource_usage::{ResourceUsage, ServerCounters};
 use super::warm_up::WarmUp;
 use super::{BenchArgs, BenchServers, ClientProtocol, Target};
-use crate::commands::serve::dev_cluster::{DevCluster, THIS_PROGRAM, make_shared_key};
+use crate::commands::serve::dev_cluster::{DevCluster, THIS_PROGRAM, ensure_shared_key};
 use crate::output::exit::{Code, Exit};
 use rustix::process::{Pid, Signal, kill_process};
 use std::cell::Cell;
@@ -20,7 +20,7 @@ use tenure_rt::net::Dialer;
 use tenure_server::RootAccess;
 
 /// How long a server may take to answer or to report its state.
-pub(super) const PATIENCE: Duration = Duration::from_secs(20);
+pub(super) const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Running servers. Dropping this ends them and removes their files.
 pub(super) struct LocalCluster {
@@ -51,18 +51,20 @@ pub(super) struct TempFolder(pub(super) PathBuf);
 
 impl LocalCluster {
     pub(super) async fn start(bench: &BenchArgs) -> Result<Self, Exit> {
-        Self::start_as(bench, "bench", THIS_PROGRAM.as_ref(), false).await
+        Self::start_program(bench, "bench", THIS_PROGRAM.as_ref(), false).await
     }
 
     pub(super) async fn start_with_tls(bench: &BenchArgs) -> Result<Self, Exit> {
-        Self::start_as(bench, "bench-tls", THIS_PROGRAM.as_ref(), true).await
+        Self::start_program(bench, "bench-tls", THIS_PROGRAM.as_ref(), true).await
     }
 
     /// Starts servers of another build of Tenure.
-    pub(super) async fn start_other(bench: &BenchArgs, program: &Path) -> Result<Self, Exit> {
-        let started = Self::start_as(bench, "bench-other", program, false).await;
+    pub(super) async fn start_other_build(bench: &BenchArgs, program: &Path) -> Result<Self, Exit> {
+        let started = Self::start_program(bench, "bench-other", program, false).await;
         started.map_err(|exit| {
-            Exit::about(Code::Config, format!("--against {}", program.display()))(exit.message)
+            Exit::with_subject(Code::Config, format!("--against {}", program.display()))(
+                exit.message,
+            )
         })
     }
 
@@ -75,7 +77,7 @@ impl LocalCluster {
         Self::start(bench).await
     }
 
-    async fn start_as(
+    async fn start_program(
         bench: &BenchArgs,
         name: &str,
         program: &Path,
@@ -83,11 +85,11 @@ impl LocalCluster {
     ) -> Result<Self, Exit> {
         let name = format!("tenure-{name}-{}", std::process::id());
         let folder = TempFolder(bench.data.join(name));
-        make_shared_key(&folder.0)?;
+        ensure_shared_key(&folder.0)?;
         let no_ports = || Exit::system("no free ports on 127.0.0.1 between 20000 and 30000");
         let dev = DevCluster {
             data: folder.0.clone(),
-            port: free_ports(bench.servers).ok_or_else(no_ports)?,
+            port: find_free_ports(bench.servers).ok_or_else(no_ports)?,
             count: bench.servers,
             tls,
         };
@@ -108,18 +110,22 @@ impl LocalCluster {
         };
         for server in &own.servers {
             let knows = |line: &str| line == "leads" || line.starts_with("follows");
-            server.hear(|line| knows(line).then_some(()))?;
+            server.wait_for_report(|line| knows(line).then_some(()))?;
         }
         let at = own.endpoints(ClientProtocol::Native)[0];
         let by = (&own.dialer, &ApiKey::default());
         let silent = |error| Exit::new(Code::NoService, error);
-        let first = NativeClient::connect_by(by, at, "bench/first").await;
-        let held = first.map_err(silent)?.cycle().await.map_err(silent)?;
+        let first = NativeClient::connect_with(by, at, "bench/first").await;
+        let held = first
+            .map_err(silent)?
+            .lock_and_release()
+            .await
+            .map_err(silent)?;
         own.cold_start = held.since(begin);
         Ok(own)
     }
 
-    pub(super) const fn count(&self) -> usize {
+    pub(super) const fn server_count(&self) -> usize {
         self.servers.len()
     }
 
@@ -137,10 +143,10 @@ impl LocalCluster {
     }
 
     /// Waits until a server reports that it leads. Returns its index, from 0.
-    pub(super) async fn leader(&self) -> Result<usize, Exit> {
-        let until = clock::now().plus(PATIENCE);
+    pub(super) async fn wait_for_leader(&self) -> Result<usize, Exit> {
+        let until = clock::now().plus(TIMEOUT);
         while clock::now() < until {
-            if let Some(place) = self.servers.iter().position(ServerProcess::leads) {
+            if let Some(place) = self.servers.iter().position(ServerProcess::is_leader) {
                 return Ok(place);
             }
             clock::sleep(Duration::from_millis(5)).await;
@@ -156,7 +162,7 @@ impl LocalCluster {
     }
 
     /// The slots of the snapshots that a server has.
-    pub(super) fn snapshots(&self, place: usize) -> io::Result<Vec<u64>> {
+    pub(super) fn snapshot_slots(&self, place: usize) -> io::Result<Vec<u64>> {
         let data = self.dev.settings(self.servers[place].member).data;
         let mut slots = Vec::new();
         for entry in std::fs::read_dir(data.join("snap"))? {
@@ -187,7 +193,7 @@ impl BenchServers for LocalCluster {
     }
 
     /// A server fills its next segment with pauses, which takes seconds.
-    fn are_busy(&self) -> bool {
+    fn is_disk_busy(&self) -> bool {
         let folders = (1..=self.dev.count).map(|member| self.dev.settings(member).data.join("wal"));
         let mut files = folders.flat_map(std::fs::read_dir).flatten().flatten();
         files.any(|file| file.path().extension().is_some_and(|it| it == "new"))
@@ -201,7 +207,7 @@ impl BenchServers for LocalCluster {
 
 impl ServerProcess {
     fn start(program: &Path, dev: &DevCluster, member: u16) -> io::Result<Self> {
-        let mut command = dev.command_of(program, member);
+        let mut command = dev.command_with_program(program, member);
         // The progress line on the terminal is that of the bench.
         let mut child = command.env("TERM", "dumb").spawn()?;
         let stdout = BufReader::new(child.stdout.take().expect("standard output is a pipe"));
@@ -217,18 +223,18 @@ impl ServerProcess {
     }
 
     /// Reads the server's reports until `find` returns a value.
-    fn hear<T>(&self, find: impl Fn(&str) -> Option<T>) -> Result<T, Exit> {
+    fn wait_for_report<T>(&self, find: impl Fn(&str) -> Option<T>) -> Result<T, Exit> {
         loop {
             let silent = |_| Exit::system("a server of the benchmark does not answer");
-            let line = self.said.recv_timeout(PATIENCE).map_err(silent)?;
-            self.note(&line);
+            let line = self.said.recv_timeout(TIMEOUT).map_err(silent)?;
+            self.on_report(&line);
             if let Some(found) = find(&line) {
                 return Ok(found);
             }
         }
     }
 
-    fn note(&self, line: &str) {
+    fn on_report(&self, line: &str) {
         if line == "leads" {
             self.leads.set(true);
         } else if line == "looks" || line.starts_with("follows") {
@@ -236,14 +242,14 @@ impl ServerProcess {
         }
     }
 
-    fn leads(&self) -> bool {
-        self.said.try_iter().for_each(|line| self.note(&line));
+    fn is_leader(&self) -> bool {
+        self.said.try_iter().for_each(|line| self.on_report(&line));
         self.leads.get()
     }
 
     /// Blocks this thread until the server follows a leader.
-    pub(super) fn follows(&self) -> Result<(), Exit> {
-        self.hear(|line| line.starts_with("follows").then_some(()))
+    pub(super) fn wait_until_follower(&self) -> Result<(), Exit> {
+        self.wait_for_report(|line| line.starts_with("follows").then_some(()))
     }
 
     pub(super) fn signal(&self, signal: Signal) -> Result<(), Exit> {
@@ -254,11 +260,14 @@ impl ServerProcess {
         if let Some(mut stdin) = self.process.0.stdin.as_ref() {
             stdin.write_all(b"counters\n")?;
         }
-        self.hear(ServerCounters::parse)
+        self.wait_for_report(ServerCounters::parse)
     }
 
     fn usage(&self) -> Result<ResourceUsage, Exit> {
-        Ok(ResourceUsage::of(self.process.0.id(), &self.counters()?)?)
+        Ok(ResourceUsage::from_process(
+            self.process.0.id(),
+            &self.counters()?,
+        )?)
     }
 }
 
@@ -280,7 +289,7 @@ impl Drop for TempFolder {
 }
 
 /// The first of a range of ports that are all free at the moment, enough for this many servers.
-pub(super) fn free_ports(servers: u16) -> Option<u16> {
+pub(super) fn find_free_ports(servers: u16) -> Option<u16> {
     let begin = 20_000 + (std::process::id() % 90) as u16 * 100;
     let mut firsts = (begin..30_000).chain(20_000..begin).step_by(100);
     firsts.find(|first| {

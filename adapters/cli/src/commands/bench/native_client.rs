@@ -29,10 +29,10 @@ pub(super) struct NativeClient {
 
 impl NativeClient {
     pub(super) async fn connect(endpoint: SocketAddr, path: &str) -> io::Result<Self> {
-        Self::connect_by((&Dialer::PLAIN, &ApiKey::default()), endpoint, path).await
+        Self::connect_with((&Dialer::PLAIN, &ApiKey::default()), endpoint, path).await
     }
 
-    pub(super) async fn connect_by(
+    pub(super) async fn connect_with(
         (dialer, ApiKey(api_key)): (&Dialer, &ApiKey),
         endpoint: SocketAddr,
         path: &str,
@@ -42,9 +42,9 @@ impl NativeClient {
         if !api_key.is_empty() {
             let id = RequestId::new(1);
             conn.caller.authenticate(id, api_key, &mut conn.output);
-            match conn.answer().await? {
+            match conn.read_final_answer().await? {
                 ServerMessage::Authenticated { .. } => {}
-                message => return Err(unexpected(&message)),
+                message => return Err(unexpected_answer(&message)),
             }
         }
         let open = ClientRequest::OpenSession {
@@ -53,26 +53,26 @@ impl NativeClient {
             threads: false,
             grace_ms: None,
         };
-        conn.session = match conn.ask(&open).await? {
+        conn.session = match conn.call(&open).await? {
             ServerMessage::Decided {
                 answer: Answer::SessionOpened { session, .. },
                 ..
             } => Some(session),
-            message => return Err(unexpected(&message)),
+            message => return Err(unexpected_answer(&message)),
         };
-        let acquire = take(key.clone());
+        let acquire = acquire_request(key.clone());
         Ok(Self { conn, acquire, key })
     }
 
     /// Takes and releases the client's lock. Returns the time at which it held the lock.
-    pub(super) async fn cycle(&mut self) -> io::Result<HostTime> {
-        let (fence, token) = match self.conn.ask(&self.acquire).await? {
+    pub(super) async fn lock_and_release(&mut self) -> io::Result<HostTime> {
+        let (fence, token) = match self.conn.call(&self.acquire).await? {
             ServerMessage::Decided {
                 answer: Answer::Granted(grant),
                 token: Some(token),
                 ..
             } => (grant.fence, token),
-            message => return Err(unexpected(&message)),
+            message => return Err(unexpected_answer(&message)),
         };
         let held = clock::now();
         let release = ClientRequest::release(Proof {
@@ -82,24 +82,24 @@ impl NativeClient {
             token,
             bound: None,
         });
-        match self.conn.ask(&release).await? {
+        match self.conn.call(&release).await? {
             ServerMessage::Decided {
                 answer: Answer::Released { already: false, .. },
                 ..
             } => Ok(held),
-            message => Err(unexpected(&message)),
+            message => Err(unexpected_answer(&message)),
         }
     }
 
     /// Takes another lock and keeps it.
-    pub(super) async fn hold(&mut self, path: &str) -> io::Result<()> {
+    pub(super) async fn hold_lock(&mut self, path: &str) -> io::Result<()> {
         let key = Key::from_path(path).map_err(io::Error::other)?;
-        match self.conn.ask(&take(key)).await? {
+        match self.conn.call(&acquire_request(key)).await? {
             ServerMessage::Decided {
                 answer: Answer::Granted(_),
                 ..
             } => Ok(()),
-            message => Err(unexpected(&message)),
+            message => Err(unexpected_answer(&message)),
         }
     }
 }
@@ -125,14 +125,14 @@ impl BenchConnection {
             session: None,
             seq: 0,
         };
-        match conn.hear().await? {
+        match conn.read_message().await? {
             ServerMessage::Hello { .. } => Ok(conn),
-            message => Err(unexpected(&message)),
+            message => Err(unexpected_answer(&message)),
         }
     }
 
     /// Sends a request, in the session if there is one. Returns its last answer.
-    async fn ask(&mut self, ask: &ClientRequest) -> io::Result<ServerMessage> {
+    async fn call(&mut self, ask: &ClientRequest) -> io::Result<ServerMessage> {
         let (mut id, mut client) = (RequestId::new(1), command::RetryIdentity::None);
         if let Some(session) = self.session {
             self.seq += 1;
@@ -143,14 +143,15 @@ impl BenchConnection {
                 done_through: RequestSeq::new(self.seq - 1),
             };
         }
-        self.caller.ask(id, &client, ask, &mut self.output);
-        self.answer().await
+        self.caller
+            .write_request(id, &client, ask, &mut self.output);
+        self.read_final_answer().await
     }
 
     /// Reads the last answer to the request.
-    async fn answer(&mut self) -> io::Result<ServerMessage> {
+    async fn read_final_answer(&mut self) -> io::Result<ServerMessage> {
         loop {
-            match self.hear().await? {
+            match self.read_message().await? {
                 ServerMessage::Decided {
                     answer: Answer::Queued { .. } | Answer::Offered { .. },
                     ..
@@ -160,9 +161,9 @@ impl BenchConnection {
         }
     }
 
-    async fn hear(&mut self) -> io::Result<ServerMessage> {
+    async fn read_message(&mut self) -> io::Result<ServerMessage> {
         loop {
-            let heard = self.caller.read(&mut self.input);
+            let heard = self.caller.read_response(&mut self.input);
             if let Some(heard) = heard.map_err(io::Error::other)? {
                 return Ok(heard.message);
             }
@@ -175,21 +176,21 @@ impl BenchConnection {
 }
 
 /// The last log position that a server has applied, asked on a separate connection.
-pub(super) async fn applied(endpoint: SocketAddr) -> io::Result<u64> {
+pub(super) async fn fetch_applied_slot(endpoint: SocketAddr) -> io::Result<u64> {
     let mut conn = BenchConnection::connect(&Dialer::PLAIN, endpoint).await?;
-    match conn.ask(&ClientRequest::Servers).await? {
+    match conn.call(&ClientRequest::Servers).await? {
         ServerMessage::Servers { applied, .. } => Ok(applied.get()),
-        message => Err(unexpected(&message)),
+        message => Err(unexpected_answer(&message)),
     }
 }
 
-fn take(key: Key) -> ClientRequest {
+fn acquire_request(key: Key) -> ClientRequest {
     ClientRequest::Acquire(command::Acquire {
         wait_ms: WAIT_MS,
         ..command::Acquire::of(LockSet::one(key, Mode::Exclusive), Lifetime::Session)
     })
 }
 
-fn unexpected(message: &ServerMessage) -> io::Error {
+fn unexpected_answer(message: &ServerMessage) -> io::Error {
     io::Error::other(format!("unexpected answer: {message:?}"))
 }

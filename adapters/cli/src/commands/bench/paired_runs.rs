@@ -1,9 +1,11 @@
 //! Measures several sides in turn, so that other load on the machine affects all alike.
 
-use super::local_cluster::PATIENCE;
-use super::{BenchArgs, BenchResult, BenchServers, ClientProtocol, Measurement, count, turn};
+use super::local_cluster::TIMEOUT;
+use super::{
+    BenchArgs, BenchResult, BenchServers, ClientProtocol, Measurement, measure_servers, turn_label,
+};
 use crate::output::exit::Exit;
-use crate::output::print::joined;
+use crate::output::print::join_with;
 use std::time::Duration;
 use tenure_rt::clock;
 
@@ -21,7 +23,7 @@ pub(super) struct Comparison {
 }
 
 /// Measures these sides. Each has a name, the protocol of its clients, and its servers.
-pub(super) async fn take_turns(
+pub(super) async fn measure_in_turns(
     bench: &BenchArgs,
     sides: &[(&'static str, ClientProtocol, &dyn BenchServers)],
 ) -> Result<Comparison, Exit> {
@@ -29,10 +31,12 @@ pub(super) async fn take_turns(
     for number in 1..=bench.rounds {
         let mut round = Vec::new();
         for (side, speaks, servers) in sides {
-            round.push(count(bench, *speaks, *servers, &turn(bench, number, side)).await?);
+            round.push(
+                measure_servers(bench, *speaks, *servers, &turn_label(bench, number, side)).await?,
+            );
             // Otherwise the next side would share the disk with this one.
-            let until = clock::now().plus(PATIENCE);
-            while servers.are_busy() && clock::now() < until {
+            let until = clock::now().plus(TIMEOUT);
+            while servers.is_disk_busy() && clock::now() < until {
                 clock::sleep(POLL_PAUSE).await;
             }
         }
@@ -51,8 +55,8 @@ pub(super) async fn take_turns(
 const FIGURES: [&str; 4] = ["cycles_per_s", "p50_ms", "p99_ms", "cpu_us"];
 type Figures = [f64; FIGURES.len()];
 
-fn figures(counted: &Measurement) -> Figures {
-    let ms = |permille| counted.samples.acquire_ms(permille);
+fn compute_figures(counted: &Measurement) -> Figures {
+    let ms = |permille| counted.samples.acquire_quantile_ms(permille);
     let cycles = f64::from(counted.samples.count());
     let cpu_us = counted.usage.cpu.as_secs_f64() * 1e6 / cycles;
     [
@@ -64,7 +68,7 @@ fn figures(counted: &Measurement) -> Figures {
 }
 
 /// A figure with this many decimal places, or `otherwise` if it is the result of a division by zero.
-fn decimal(figure: f64, places: usize, otherwise: &str) -> String {
+fn format_decimal(figure: f64, places: usize, otherwise: &str) -> String {
     match figure.is_finite() {
         true => format!("{figure:.places$}"),
         false => otherwise.to_owned(),
@@ -82,20 +86,23 @@ impl Comparison {
     }
 
     fn median_of_side(&self, side: usize) -> Figures {
-        self.median(|round| figures(&round[side]))
+        self.median(|round| compute_figures(&round[side]))
     }
 
     /// The median of the ratios of two sides within one round.
     fn median_ratio(&self, dividend: usize, divisor: usize) -> Figures {
         self.median(|round| {
-            let (dividend, divisor) = (figures(&round[dividend]), figures(&round[divisor]));
+            let (dividend, divisor) = (
+                compute_figures(&round[dividend]),
+                compute_figures(&round[divisor]),
+            );
             std::array::from_fn(|figure| dividend[figure] / divisor[figure])
         })
     }
 }
 
 impl BenchResult for Comparison {
-    fn json(&self) -> String {
+    fn to_json(&self) -> String {
         let names: Vec<String> = self
             .sides
             .iter()
@@ -116,11 +123,11 @@ impl BenchResult for Comparison {
         let mut text = format!("{{\"clients\":{clients},\"rounds\":{rounds}");
         for (at, figure) in FIGURES.iter().enumerate() {
             let member = |(name, figures): &(String, Figures)| {
-                format!("\"{name}\":{}", decimal(figures[at], 3, "null"))
+                format!("\"{name}\":{}", format_decimal(figures[at], 3, "null"))
             };
             text += &format!(
                 ",\"{figure}\":{{{}}}",
-                joined(columns.iter().map(member), ",")
+                join_with(columns.iter().map(member), ",")
             );
         }
         for (name, value) in &self.beside {
@@ -130,18 +137,18 @@ impl BenchResult for Comparison {
     }
 
     /// The result as a table: each round, the medians, their ratios, and further results.
-    fn table(&self) -> String {
+    fn to_table(&self) -> String {
         let row = |name: &str, cells: &[String]| {
             let cells = cells.iter().map(|cell| format!("{cell:>14}"));
-            format!("{name:<34}{}\n", joined(cells, ""))
+            format!("{name:<34}{}\n", join_with(cells, ""))
         };
         let mut text = row("", &FIGURES.map(str::to_owned));
         let mut line = |name: &str, figures: Figures| {
-            text += &row(name, &figures.map(|figure| decimal(figure, 2, "-")));
+            text += &row(name, &figures.map(|figure| format_decimal(figure, 2, "-")));
         };
         for round in &self.rounds {
             for (side, counted) in self.sides.iter().zip(round) {
-                line(side, figures(counted));
+                line(side, compute_figures(counted));
             }
         }
         for (side, name) in self.sides.iter().enumerate() {
@@ -173,9 +180,9 @@ mod tests {
     use std::time::Duration;
 
     /// One cycle, which takes this many milliseconds, all of them to get the lock.
-    fn counted(ms: u64) -> Measurement {
+    fn one_cycle_measurement(ms: u64) -> Measurement {
         let mut samples = Samples::default();
-        samples.note(Duration::from_millis(ms), Duration::from_millis(ms));
+        samples.record(Duration::from_millis(ms), Duration::from_millis(ms));
         Measurement {
             took: Duration::from_millis(ms),
             samples,
@@ -190,18 +197,18 @@ mod tests {
             clients: 1,
             sides: vec!["alone", "beside the crowd"],
             rounds: rounds
-                .map(|(one, other)| vec![counted(one), counted(other)])
+                .map(|(one, other)| vec![one_cycle_measurement(one), one_cycle_measurement(other)])
                 .into(),
             beside: vec![("waiters", 7)],
         };
         let wanted = "\"p50_ms\":{\"alone\":20.000,\"beside_the_crowd\":20.000,\"ratio\":1.000,";
-        assert!(turns.json().contains(wanted), "{}", turns.json());
+        assert!(turns.to_json().contains(wanted), "{}", turns.to_json());
         assert!(
-            turns.json().ends_with(",\"waiters\":7}\n"),
+            turns.to_json().ends_with(",\"waiters\":7}\n"),
             "{}",
-            turns.json()
+            turns.to_json()
         );
-        let table = turns.table();
+        let table = turns.to_table();
         let last = table
             .lines()
             .find(|line| line.starts_with("second / first"));
@@ -215,10 +222,14 @@ mod tests {
         let turns = Comparison {
             clients: 1,
             sides: vec!["tenure", "etcd", "redis"],
-            rounds: vec![vec![counted(10), counted(50), counted(5)]],
+            rounds: vec![vec![
+                one_cycle_measurement(10),
+                one_cycle_measurement(50),
+                one_cycle_measurement(5),
+            ]],
             beside: Vec::new(),
         };
-        let json: serde_json::Value = serde_json::from_str(&turns.json()).unwrap();
+        let json: serde_json::Value = serde_json::from_str(&turns.to_json()).unwrap();
         let wanted = serde_json::json!({
             "tenure": 100.0, "etcd": 20.0, "redis": 200.0,
             "ratio": 0.2, "tenure_over_etcd": 5.0, "tenure_over_redis": 0.5,

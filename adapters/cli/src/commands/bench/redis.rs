@@ -18,7 +18,10 @@ const RELEASE_SCRIPT: &str =
     "if redis.call('get',KEYS[1])==ARGV[1] then return redis.call('del',KEYS[1]) else return 0 end";
 const TTL_MS: &str = "60000";
 
-pub(super) async fn start(bench: &BenchArgs, program: &Path) -> Result<ForeignCluster, Exit> {
+pub(super) async fn start_server(
+    bench: &BenchArgs,
+    program: &Path,
+) -> Result<ForeignCluster, Exit> {
     let mut cluster = ForeignCluster::prepare(bench, "redis", program, 1)?;
     let address = cluster.client_address(0);
     let mut command = Command::new(program);
@@ -70,7 +73,7 @@ impl RedisClient {
     }
 
     /// Takes and releases the client's lock. Returns the time at which it held the lock.
-    pub(super) async fn cycle(&mut self) -> io::Result<HostTime> {
+    pub(super) async fn lock_and_release(&mut self) -> io::Result<HostTime> {
         self.cycles += 1;
         let token = format!("{}-{}", self.number, self.cycles);
         let acquire = ["SET", &self.key, &token, "NX", "PX", TTL_MS];

@@ -1,7 +1,7 @@
 //! The result of a bench, as a table and as JSON.
 
 use super::{BenchResult, Measurement};
-use crate::output::print::joined;
+use crate::output::print::join_with;
 use std::time::Duration;
 
 /// Durations, in microseconds.
@@ -12,14 +12,14 @@ pub(super) struct Samples {
 }
 
 impl Samples {
-    pub(super) fn note(&mut self, acquire: Duration, cycle: Duration) {
+    pub(super) fn record(&mut self, acquire: Duration, cycle: Duration) {
         let micros = |took: Duration| u32::try_from(took.as_micros()).unwrap_or(u32::MAX);
         self.acquires.push(micros(acquire));
         self.cycles.push(micros(cycle));
     }
 
     /// The samples of several clients together, sorted.
-    pub(super) fn sorted(each: impl IntoIterator<Item = Self>) -> Self {
+    pub(super) fn merge_sorted(each: impl IntoIterator<Item = Self>) -> Self {
         let mut all = Self::default();
         for one in each {
             all.acquires.extend(one.acquires);
@@ -32,8 +32,8 @@ impl Samples {
 
     /// The duration that this many of a thousand acquires did not exceed. The samples must be
     /// sorted.
-    pub(super) fn acquire_ms(&self, share: usize) -> f64 {
-        f64::from(permille(&self.acquires, share)) / 1000.0
+    pub(super) fn acquire_quantile_ms(&self, share: usize) -> f64 {
+        f64::from(quantile(&self.acquires, share)) / 1000.0
     }
 
     pub(super) fn count(&self) -> u32 {
@@ -42,7 +42,7 @@ impl Samples {
 }
 
 /// The duration that this many of a thousand samples did not exceed. Zero if there are none.
-fn permille(sorted: &[u32], permille: usize) -> u32 {
+fn quantile(sorted: &[u32], permille: usize) -> u32 {
     let place = (sorted.len() * permille).div_ceil(1000).saturating_sub(1);
     sorted.get(place).copied().unwrap_or(0)
 }
@@ -80,11 +80,11 @@ impl RunReport {
             ("seconds", format!("{seconds:.3}")),
             ("cycles", samples.count().to_string()),
             ("cycles_per_s", format!("{rate:.1}")),
-            ("p50_us", permille(acquires, 500).to_string()),
-            ("p99_us", permille(acquires, 990).to_string()),
-            ("p999_us", permille(acquires, 999).to_string()),
-            ("cycle_p50_us", permille(cycles, 500).to_string()),
-            ("cycle_p99_us", permille(cycles, 990).to_string()),
+            ("p50_us", quantile(acquires, 500).to_string()),
+            ("p99_us", quantile(acquires, 990).to_string()),
+            ("p999_us", quantile(acquires, 999).to_string()),
+            ("cycle_p50_us", quantile(cycles, 500).to_string()),
+            ("cycle_p99_us", quantile(cycles, 990).to_string()),
             ("server_cpu_s_per_1000", format!("{cpu:.5}")),
             ("syncs", usage.syncs.to_string()),
             ("ops_per_sync", format!("{ops_per_sync:.2}")),
@@ -100,14 +100,14 @@ impl RunReport {
 }
 
 impl BenchResult for RunReport {
-    fn json(&self) -> String {
+    fn to_json(&self) -> String {
         let fields = self.fields().into_iter();
         let fields = fields.map(|(name, value)| format!("\"{name}\":{value}"));
-        format!("{{{}}}\n", joined(fields, ","))
+        format!("{{{}}}\n", join_with(fields, ","))
     }
 
     /// The result as a table with a line for each number.
-    fn table(&self) -> String {
+    fn to_table(&self) -> String {
         let line = |(name, value)| format!("{name:<22} {value}\n");
         self.fields().into_iter().map(line).collect()
     }
@@ -115,7 +115,7 @@ impl BenchResult for RunReport {
 
 #[cfg(test)]
 mod tests {
-    use super::{Measurement, RunReport, Samples, permille};
+    use super::{Measurement, RunReport, Samples, quantile};
     use crate::commands::bench::BenchResult as _;
     use crate::commands::bench::resource_usage::ResourceUsage;
     use std::time::Duration;
@@ -123,18 +123,18 @@ mod tests {
     #[test]
     fn a_permille_is_the_nearest_rank() {
         let sorted: Vec<u32> = (1..=1000).collect();
-        assert_eq!(permille(&sorted, 500), 500);
-        assert_eq!(permille(&sorted, 999), 999);
-        assert_eq!(permille(&[7], 500), 7);
-        assert_eq!(permille(&[], 500), 0);
+        assert_eq!(quantile(&sorted, 500), 500);
+        assert_eq!(quantile(&sorted, 999), 999);
+        assert_eq!(quantile(&[7], 500), 7);
+        assert_eq!(quantile(&[], 500), 0);
     }
 
     #[test]
     fn the_line_has_every_number() {
         let mut samples = Samples::default();
-        samples.note(Duration::from_micros(200), Duration::from_micros(400));
-        samples.note(Duration::from_micros(300), Duration::from_micros(500));
-        let samples = Samples::sorted([samples]);
+        samples.record(Duration::from_micros(200), Duration::from_micros(400));
+        samples.record(Duration::from_micros(300), Duration::from_micros(500));
+        let samples = Samples::merge_sorted([samples]);
         let report = RunReport {
             servers: 3,
             clients: 2,
@@ -153,6 +153,6 @@ mod tests {
             cold_start: None,
         };
         let wanted = r#"{"servers":3,"clients":2,"protocol":"native","mode":"cycle","seconds":1.000,"cycles":2,"cycles_per_s":2.0,"p50_us":200,"p99_us":300,"p999_us":300,"cycle_p50_us":400,"cycle_p99_us":500,"server_cpu_s_per_1000":0.01000,"syncs":6,"ops_per_sync":2.00,"disk_bytes_per_cycle":2048,"rss_bytes":1048576}"#;
-        assert_eq!(report.json(), format!("{wanted}\n"));
+        assert_eq!(report.to_json(), format!("{wanted}\n"));
     }
 }

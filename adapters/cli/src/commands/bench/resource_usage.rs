@@ -45,11 +45,11 @@ pub(super) struct ResourceUsage {
 
 impl ResourceUsage {
     /// The usage of the process with this number. `counters` are those that it reports, if any.
-    pub(super) fn of(pid: u32, counters: &ServerCounters) -> io::Result<Self> {
+    pub(super) fn from_process(pid: u32, counters: &ServerCounters) -> io::Result<Self> {
         let read = |file: &str| fs::read_to_string(format!("/proc/{pid}/{file}"));
         let cpu = match counters.cpu {
             Some(exact) => exact,
-            None => cpu_in(&read("stat")?),
+            None => parse_cpu_time(&read("stat")?),
         };
         Ok(Self {
             cpu,
@@ -79,7 +79,7 @@ impl ResourceUsage {
 }
 
 /// The user and system time in the text of `/proc/PID/stat`. It is too coarse for a short run.
-fn cpu_in(stat: &str) -> Duration {
+fn parse_cpu_time(stat: &str) -> Duration {
     // The second field is the program's name in parentheses. The times are fields 14 and 15.
     let from_third = stat.rsplit(')').next().unwrap_or_default();
     let times = from_third.split_whitespace().skip(11).take(2);
@@ -100,19 +100,19 @@ mod tests {
     use super::{CLOCK_TICK, Duration, ResourceUsage, ServerCounters};
     use rustix::time::{ClockId, clock_gettime};
 
-    fn cpu(counters: &ServerCounters) -> Duration {
-        let usage = ResourceUsage::of(std::process::id(), counters);
+    fn own_cpu_time(counters: &ServerCounters) -> Duration {
+        let usage = ResourceUsage::from_process(std::process::id(), counters);
         usage.expect("the kernel knows this process").cpu
     }
 
     #[test]
     fn the_time_of_an_ended_thread_counts() {
-        let (before, work) = (cpu(&ServerCounters::default()), 10 * CLOCK_TICK);
+        let (before, work) = (own_cpu_time(&ServerCounters::default()), 10 * CLOCK_TICK);
         let used = || Duration::try_from(clock_gettime(ClockId::ThreadCPUTime)).unwrap();
         let worker = std::thread::spawn(move || while used() < work {});
         worker.join().unwrap();
         // The kernel rounds both of its times down.
-        assert!(cpu(&ServerCounters::default()) >= before + work - 2 * CLOCK_TICK);
+        assert!(own_cpu_time(&ServerCounters::default()) >= before + work - 2 * CLOCK_TICK);
     }
 
     #[test]
@@ -121,6 +121,6 @@ mod tests {
         let older = ServerCounters::parse(line).unwrap();
         assert_eq!((older.syncs, older.log_bytes, older.cpu), (2, 8192, None));
         let newer = ServerCounters::parse(&format!("{line} cpu_ns 7")).unwrap();
-        assert_eq!(cpu(&newer), Duration::from_nanos(7));
+        assert_eq!(own_cpu_time(&newer), Duration::from_nanos(7));
     }
 }

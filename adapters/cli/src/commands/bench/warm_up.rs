@@ -33,7 +33,8 @@ mod tests {
 
     #[test]
     fn it_lasts_until_the_segments_have_their_full_size() {
-        let sizes = (1..).map(|number| SegmentSizes::default().of(SegmentNo::new(number)));
+        let sizes =
+            (1..).map(|number| SegmentSizes::default().segment_bytes(SegmentNo::new(number)));
         let smaller: u64 = sizes.take_while(|size| *size < SEGMENT_BYTES).sum();
         let warm_up = WarmUp::default();
         assert!(!warm_up.is_over(HostTime::ZERO, smaller));

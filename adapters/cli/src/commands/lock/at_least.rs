@@ -5,13 +5,13 @@
 
 use crate::args::Ttl;
 use crate::output::exit::Exit;
-use crate::output::print::millis;
+use crate::output::print::to_millis;
 use std::time::Duration;
 use tenure_client::{Client, Error, Guard, codes};
 use tenure_core::base::limits::TTL_MS_MIN;
 
 /// The ttl of a lock that is held for at least `time`.
-pub(super) fn ttl(time: Duration, ttl: Ttl) -> Result<Duration, Exit> {
+pub(super) fn effective_ttl(time: Duration, ttl: Ttl) -> Result<Duration, Exit> {
     match ttl {
         Ttl::Lease(ttl) => Ok(ttl.max(time)),
         Ttl::None => Err(Exit::usage("--at-least cannot be used with --ttl none")),
@@ -20,8 +20,12 @@ pub(super) fn ttl(time: Duration, ttl: Ttl) -> Result<Duration, Exit> {
 
 /// Lets the lock expire after `rest`. Returns whether it had ended before. After an error the lock
 /// expires with its ttl, which is no earlier.
-pub(super) async fn expire(guard: Guard, client: &Client, rest: Duration) -> Result<bool, Error> {
-    let ttl = Some(Duration::from_millis(TTL_MS_MIN.max(millis(rest) + 1)));
+pub(super) async fn let_lock_expire(
+    guard: Guard,
+    client: &Client,
+    rest: Duration,
+) -> Result<bool, Error> {
+    let ttl = Some(Duration::from_millis(TTL_MS_MIN.max(to_millis(rest) + 1)));
     let mut renewal = client.renew_following(guard.proof(), ttl, None).await;
     let proof = guard.leave();
     // A shorter ttl has no effect if one of the client's regular renewals came in between.

@@ -15,13 +15,13 @@ use tenure_rt::signal::Signals;
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// A command that runs this binary under another name, even if its file was replaced.
-pub(super) fn this_program(name: &str) -> Command {
+pub(super) fn reexec_command(name: &str) -> Command {
     let mut command = Command::new("/proc/self/exe");
     command.arg0(name);
     command
 }
 
-/// Sets the name that `ps` and `top` show, which is `exe` after [`this_program`]. It has at most 15
+/// Sets the name that `ps` and `top` show, which is `exe` after [`reexec_command`]. It has at most 15
 /// bytes. It must not contain `tenure`: `pkill tenure` would then signal the helpers too, so that no
 /// signal is forwarded, and after SIGKILL no process is left to end the command's children.
 pub(super) fn set_process_name(name: &str) {
@@ -58,7 +58,7 @@ impl ChildReaper {
     }
 
     /// Waits until something happens to a child. Returns `None` if there are no children.
-    pub(super) async fn next(&mut self) -> Option<(Pid, ChildEvent)> {
+    pub(super) async fn next_event(&mut self) -> Option<(Pid, ChildEvent)> {
         loop {
             match wait(WaitOptions::NOHANG | WaitOptions::UNTRACED | WaitOptions::CONTINUED) {
                 Ok(Some((pid, status))) => {

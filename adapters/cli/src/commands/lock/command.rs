@@ -5,7 +5,7 @@
 //! lose the terminal, a script would not notice Ctrl-C, and `fg` would continue the wrong group.
 
 use super::channel::{receive_descriptor, send_descriptor};
-use super::children::{set_process_name, this_program};
+use super::children::{reexec_command, set_process_name};
 use super::messages::CommandStart;
 use crate::output::exit::{Code, Exit};
 use rustix::fs::{MemfdFlags, memfd_create};
@@ -42,7 +42,7 @@ impl CommandProcess {
     /// ends.
     pub(super) fn spawn(command: &[OsString], stdin: OwnedFd) -> io::Result<Self> {
         let (socket, other_end) = UnixStream::pair()?;
-        let child = this_program("tenure-command")
+        let child = reexec_command("tenure-command")
             .arg(EXEC_ARG)
             .arg(getpid().to_string())
             .args(command)
@@ -127,6 +127,6 @@ pub(super) fn exec_when_started(parent: &OsStr, command: &[OsString]) -> Result<
     } else {
         ""
     };
-    let program = crate::output::print::text(&*program);
+    let program = crate::output::print::safe_text(&*program);
     Err(Exit::new(code, format!("{program}: {error}{hint}")))
 }

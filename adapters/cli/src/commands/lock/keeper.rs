@@ -11,12 +11,12 @@ use super::supervisor::sleep_until;
 use super::supervisor_handle::SupervisorHandle;
 use super::{at_least, signals};
 use crate::args::{ClaimArgs, LockArgs, RunArgs, Ttl, holder_name};
-use crate::commands::acquire::{claim, granted};
-use crate::connect::client::{SILENCE, options};
+use crate::commands::acquire::{build_lock_request, report_acquire_result};
+use crate::connect::client::{NOTICE_DELAY, client_options};
 use crate::connect::grant_end;
 use crate::output::exit::{Code, Exit};
 use crate::output::log;
-use crate::output::print::{holders, joined, text};
+use crate::output::print::{format_holders, join_with, safe_text};
 use rustix::process::{Pid, getppid, setsid};
 use std::convert::Infallible;
 use std::future::pending;
@@ -60,7 +60,7 @@ pub(super) async fn run_with_supervisor(
     let wrapper = getppid().ok_or_else(orphaned)?;
     let mut supervisor = SupervisorHandle::spawn(&run.command)?;
     setsid().map_err(io::Error::from)?;
-    log::begin_notices(run.quiet)?;
+    log::start_notice_thread(run.quiet)?;
     let held = hold(wrapper, &mut supervisor).await;
     supervisor.close().await?;
     held?;
@@ -74,16 +74,16 @@ async fn hold_lock(
     wrapper: Pid,
     supervisor: &mut SupervisorHandle,
 ) -> Result<(), Exit> {
-    let holder = holder_name::of(wrapper, lock.run.program());
+    let holder = holder_name::for_process(wrapper, lock.run.program());
     let client = connect(lock, lock.claim.holder.as_ref().unwrap_or(&holder))?;
     let wait = match (lock.try_once, lock.wait) {
         (true, _) => Duration::ZERO,
         (false, Some(wait)) => remaining_wait(wait, &lock.run),
         (false, None) => Duration::from_millis(WAIT_MS_MAX),
     };
-    let mut request = claim(&client, &lock.claim, holder);
+    let mut request = build_lock_request(&client, &lock.claim, holder);
     if let Some(time) = lock.at_least {
-        request = request.ttl(at_least::ttl(time, lock.claim.ttl)?);
+        request = request.ttl(at_least::effective_ttl(time, lock.claim.ttl)?);
     }
     let dry_run = request.clone().wait(wait);
     let request = match lock.grace {
@@ -93,7 +93,7 @@ async fn hold_lock(
     let outcome = select! { biased;
         never = print_holder(dry_run, &lock.claim) => match never {},
         outcome = request.wait(wait).acquire() => outcome,
-        result = supervisor.finished() => {
+        result = supervisor.wait_until_finished() => {
             close_client(client).await; // leaves the queue
             return match result {
                 CommandResult::Postponed => Ok(()),
@@ -108,9 +108,9 @@ async fn hold_lock(
     {
         return Err(Exit::new(Code::NotAcquired, ""));
     }
-    let mut guard = granted(&client, outcome, &lock.claim).await?;
+    let mut guard = report_acquire_result(&client, outcome, &lock.claim).await?;
     let start = CommandStart::default();
-    let mut command = GuardedCommand::start(&mut guard, supervisor, start, margin(lock));
+    let mut command = GuardedCommand::start(&mut guard, supervisor, start, terminate_margin(lock));
     command.expires = lock.claim.expires.is_some();
     let result = command.wait().await;
     // If an operator revoked the lock, it is released as soon as the command has ended.
@@ -149,7 +149,7 @@ pub(super) async fn close_client(client: Client) {
 }
 
 /// How long before the deadline the command is asked to end.
-fn margin(lock: &LockArgs) -> Duration {
+fn terminate_margin(lock: &LockArgs) -> Duration {
     match (lock.claim.expires, lock.claim.ttl) {
         (Some(ttl), _) | (None, Ttl::Lease(ttl)) => {
             margin_for_ttl(ttl.min(lock.grace.unwrap_or(ttl)))
@@ -165,7 +165,7 @@ pub(super) fn margin_for_ttl(ttl: Duration) -> Duration {
 
 /// Prints which client holds the lock, if it is not granted soon.
 async fn print_holder(request: LockRequest, claim: &ClaimArgs) -> Infallible {
-    clock::sleep(SILENCE).await;
+    clock::sleep(NOTICE_DELAY).await;
     let explain = async |request: LockRequest| request.explain().await.map(|seen| seen.value);
     let Ok(Explained::Wait { by, .. }) = explain(request.clone()).await else {
         return pending().await;
@@ -178,7 +178,7 @@ async fn print_holder(request: LockRequest, claim: &ClaimArgs) -> Infallible {
         eprintln!(
             "tenure: waiting for a permit: {}{}",
             no.text,
-            holders(&no.by)
+            format_holders(&no.by)
         );
     } else if let Some(by) = by.first() {
         let what = match (&*claim.names, &*claim.and, &claim.limits) {
@@ -187,7 +187,7 @@ async fn print_holder(request: LockRequest, claim: &ClaimArgs) -> Infallible {
             ([], [], Some(_)) => "a permit of a limit".to_owned(),
             (_, _, Some(_)) => "one of its locks or limits".to_owned(),
         };
-        let (holder, fence) = (text(&by.holder), by.fence);
+        let (holder, fence) = (safe_text(&by.holder), by.fence);
         eprintln!("tenure: waiting for {what}, held by {holder} under fence {fence}");
     }
     pending().await
@@ -195,7 +195,7 @@ async fn print_holder(request: LockRequest, claim: &ClaimArgs) -> Infallible {
 
 /// The client that takes the lock. With `--grace` it has a session, and the lock lives with that.
 fn connect(lock: &LockArgs, holder: &str) -> Result<Client, Exit> {
-    let options = options(&lock.run.service, lock.claim.key.as_ref());
+    let options = client_options(&lock.run.service, lock.claim.key.as_ref());
     let options = match (lock.grace, lock.claim.ttl) {
         (None, _) => options,
         (Some(_), Ttl::None) => {
@@ -258,9 +258,10 @@ impl<'a> GuardedCommand<'a> {
         let (mut has_announced_revocation, mut check_user_at) =
             (false, clock::now().plus(FIRST_USER_CHECK));
         loop {
-            let terminate_at = until.map_or(HostTime::MAX, |until| before(until, self.margin));
+            let terminate_at =
+                until.map_or(HostTime::MAX, |until| subtract_margin(until, self.margin));
             select! { biased;
-                result = self.supervisor.finished() => return Ok(result),
+                result = self.supervisor.wait_until_finished() => return Ok(result),
                 news = self.guard.changed() => match news {
                     GrantEvent::Until(known) => {
                         until = known;
@@ -281,8 +282,8 @@ impl<'a> GuardedCommand<'a> {
                     self.supervisor.terminate_command();
                     let until = until.unwrap_or(HostTime::MAX);
                     select! { biased;
-                        _ = self.supervisor.finished() => {}
-                        () = lease_clock::sleep_until(before(until, self.margin / 2)) => {}
+                        _ = self.supervisor.wait_until_finished() => {}
+                        () = lease_clock::sleep_until(subtract_margin(until, self.margin / 2)) => {}
                     }
                     return Err(self.kill(self.termination_reason(late)).await);
                 }
@@ -314,7 +315,7 @@ impl<'a> GuardedCommand<'a> {
             [] => why,
             left => format!(
                 "{why}, AND {} STILL RUNS WITHOUT THE LOCK: this process may not end it. {SUDO_ADVICE}",
-                joined(left, ", ")
+                join_with(left, ", ")
             ),
         };
         Exit::new(Code::Lost, message)
@@ -338,11 +339,11 @@ async fn release(guard: Guard, client: Client, rest: Duration) -> Result<(), Exi
     let (key, fence) = (guard.grant().key().clone(), guard.fence());
     let had_ended = match rest.is_zero() {
         true => guard.release().await,
-        false => at_least::expire(guard, &client, rest).await,
+        false => at_least::let_lock_expire(guard, &client, rest).await,
     };
     let lost = match had_ended {
         Ok(false) => None,
-        Ok(true) => grant_end::how(&client, key, fence).await,
+        Ok(true) => grant_end::find_loss_reason(&client, key, fence).await,
         Err(error) => {
             eprintln!("tenure: the lock was not released: {error}");
             None
@@ -355,7 +356,7 @@ async fn release(guard: Guard, client: Client, rest: Duration) -> Result<(), Exi
 
 const SUDO_ADVICE: &str = "Use `sudo tenure lock … -- CMD`, without sudo in CMD";
 
-fn before(when: HostTime, margin: Duration) -> HostTime {
+fn subtract_margin(when: HostTime, margin: Duration) -> HostTime {
     let nanos = u64::try_from(margin.as_nanos()).unwrap_or(u64::MAX);
     HostTime::from_nanos(when.as_nanos().saturating_sub(nanos))
 }

@@ -44,7 +44,7 @@ impl Process {
     }
 
     /// The child of this process with this number.
-    pub(super) fn child(pid: Pid) -> Option<Self> {
+    pub(super) fn find_child(pid: Pid) -> Option<Self> {
         match namespace_depth() {
             0 => Self::new(ProcStat::read(pid)?, 0),
             _ => descendants().into_iter().find(|it| it.has_pid(pid)),
@@ -80,7 +80,7 @@ impl Process {
 
     /// Whether a signal has suspended it, or will as soon as it gets a processor.
     pub(super) fn is_suspended(&self) -> bool {
-        contains(signal_set(self.entry, "ShdPnd"), Signal::STOP)
+        is_in_signal_set(read_signal_set(self.entry, "ShdPnd"), Signal::STOP)
             || ProcStat::read(self.entry).is_some_and(|stat| stat.state == "T")
     }
 
@@ -179,19 +179,19 @@ pub(super) async fn kill_descendants(spared: Option<Pid>) -> Vec<Process> {
 
 /// The signals that this process ignores, one bit for each.
 pub(super) fn ignored_signals() -> u64 {
-    signal_set("self", "SigIgn")
+    read_signal_set("self", "SigIgn")
 }
 
 /// Whether this process blocks a signal, as its parent did.
 pub(super) fn is_blocked(signal: Signal) -> bool {
-    contains(signal_set("self", "SigBlk"), signal)
+    is_in_signal_set(read_signal_set("self", "SigBlk"), signal)
 }
 
-const fn contains(set: u64, signal: Signal) -> bool {
+const fn is_in_signal_set(set: u64, signal: Signal) -> bool {
     set >> (signal.as_raw() - 1) & 1 == 1
 }
 
-fn signal_set(entry: impl fmt::Display, name: &str) -> u64 {
+fn read_signal_set(entry: impl fmt::Display, name: &str) -> u64 {
     let bits = status_field(entry, name).unwrap_or_default();
     u64::from_str_radix(bits.trim(), 16).unwrap_or_default()
 }

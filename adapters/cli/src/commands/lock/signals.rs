@@ -138,7 +138,7 @@ mod tests {
     const USR1: i32 = 10;
     const USR2: i32 = 12;
 
-    fn reached_group(matcher: &mut SignalMatcher, signal: i32) -> bool {
+    fn has_reached_group(matcher: &mut SignalMatcher, signal: i32) -> bool {
         matcher.on_reported(signal, HostTime::from_nanos(0));
         matcher.pop().expect("it was reported").reached_group
     }
@@ -147,9 +147,9 @@ mod tests {
     fn a_signal_of_the_supervisor_matches_one_report() {
         let mut matcher = SignalMatcher::default();
         matcher.on_received(USR1);
-        assert!(!reached_group(&mut matcher, USR2));
-        assert!(reached_group(&mut matcher, USR1));
-        assert!(!reached_group(&mut matcher, USR1));
+        assert!(!has_reached_group(&mut matcher, USR2));
+        assert!(has_reached_group(&mut matcher, USR1));
+        assert!(!has_reached_group(&mut matcher, USR1));
     }
 
     #[test]
@@ -157,7 +157,7 @@ mod tests {
         let mut matcher = SignalMatcher::default();
         let flush = matcher.on_received(USR1);
         assert_eq!(matcher.on_flushed(flush), [USR1]);
-        assert!(!reached_group(&mut matcher, USR1));
+        assert!(!has_reached_group(&mut matcher, USR1));
     }
 
     #[test]
@@ -169,7 +169,7 @@ mod tests {
         matcher.on_reported(resume, HostTime::from_nanos(0));
         assert_eq!(matcher.pop().map(|it| it.signal), Some(resume));
         assert_eq!(matcher.pop(), None);
-        assert!(!reached_group(&mut matcher, suspend));
+        assert!(!has_reached_group(&mut matcher, suspend));
     }
 
     #[test]
@@ -180,7 +180,7 @@ mod tests {
         matcher.on_flushed(earlier);
         matcher.on_reported(USR1, HostTime::from_nanos(0));
         matcher.on_flushed(later);
-        assert!(reached_group(&mut matcher, USR1));
+        assert!(has_reached_group(&mut matcher, USR1));
         assert_eq!(matcher.pop(), None, "two reports at once are one signal");
     }
 }

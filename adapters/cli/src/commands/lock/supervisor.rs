@@ -17,7 +17,7 @@ use super::messages::{
 use super::process_tree::{Process, descendants, kill_descendants};
 use super::signals::{self, DELIVERY_WINDOW, SignalMatcher, WrapperSignal};
 use crate::output::exit::Exit;
-use crate::output::print::joined;
+use crate::output::print::join_with;
 use rustix::process::{Signal, WaitStatus};
 use rustix::stdio::dup2_stdout;
 use rustix_libc_wrappers::process::SignalExt as _;
@@ -113,7 +113,7 @@ impl Supervisor {
         Ok(Some(Self {
             wrapper,
             keeper: Channel::new(keeper)?,
-            process: Process::child(command.pid()),
+            process: Process::find_child(command.pid()),
             command,
             children,
             signals,
@@ -173,7 +173,7 @@ impl Supervisor {
             }
         };
         signals::send(self.command.pid(), Signal::KILL);
-        while self.children.next().await.is_some() {}
+        while self.children.next_event().await.is_some() {}
         Err(outcome)
     }
 
@@ -285,7 +285,7 @@ impl Supervisor {
         if self.wait_for_leftovers(after_grace()).await {
             return;
         }
-        let names = joined(self.terminate(), ", ");
+        let names = join_with(self.terminate(), ", ");
         if !self.is_stopping {
             self.kill_at = self.kill_at.min(after_grace());
         }
@@ -341,7 +341,7 @@ impl Supervisor {
 
     fn report_survivors(&mut self, survivors: &[Process]) {
         if !survivors.is_empty() {
-            let names = joined(survivors, ", ");
+            let names = join_with(survivors, ", ");
             self.notify(format!("{names} still runs: this user may not end it"));
         }
     }
@@ -354,7 +354,7 @@ impl Supervisor {
     async fn next_event(&mut self, deadline: HostTime) -> SupervisorEvent {
         loop {
             select! { biased;
-                child = self.children.next() => match child {
+                child = self.children.next_event() => match child {
                     Some((pid, event)) if pid == self.command.pid() => return SupervisorEvent::Command(event),
                     Some(_) => {}
                     None => return SupervisorEvent::NoProcessLeft,

@@ -1,7 +1,7 @@
 //! The keeper's side of the supervisor.
 
 use super::channel::Channel;
-use super::children::{ChildEvent, ChildReaper, adopt_orphans, this_program};
+use super::children::{ChildEvent, ChildReaper, adopt_orphans, reexec_command};
 use super::messages::{CommandResult, CommandStart, FromKeeper, ToKeeper};
 use super::process_tree::{Process, kill_descendants};
 use super::signals;
@@ -35,7 +35,7 @@ impl SupervisorHandle {
         adopt_orphans()?;
         let children = ChildReaper::watch()?;
         let (socket, other_end) = UnixStream::pair()?;
-        let child = this_program("tenure-supervisor")
+        let child = reexec_command("tenure-supervisor")
             .arg(SUPERVISE_ARG)
             .args(command)
             .stdout(OwnedFd::from(other_end))
@@ -68,7 +68,7 @@ impl SupervisorHandle {
     }
 
     /// Waits until the lock is not needed any more.
-    pub(super) async fn finished(&mut self) -> CommandResult {
+    pub(super) async fn wait_until_finished(&mut self) -> CommandResult {
         while let Some(message) = self.channel.recv().await {
             match message {
                 ToKeeper::Notice(text) => eprintln!("tenure: {text}"),
@@ -95,7 +95,7 @@ impl SupervisorHandle {
 /// Reaps all children. Continues the supervisor whenever it is suspended with the shell's job.
 async fn reap(mut children: ChildReaper, supervisor: Pid, has_exited: oneshot::Sender<WaitStatus>) {
     let mut has_exited = Some(has_exited);
-    while let Some((pid, event)) = children.next().await {
+    while let Some((pid, event)) = children.next_event().await {
         match event {
             ChildEvent::Stopped(_) if pid == supervisor => {
                 signals::send(pid, Signal::CONT);

@@ -6,12 +6,12 @@ use super::messages::{CommandResult, CommandStart};
 use super::supervisor_handle::SupervisorHandle;
 use super::wrapper::{Wrapper, exit_by_sigint};
 use crate::args::{ServiceArgs, WorkArgs, holder_name};
-use crate::commands::acquire::not_acquired;
-use crate::commands::items::channel_of;
-use crate::connect::client::service;
+use crate::commands::acquire::not_acquired_error;
+use crate::commands::items::format_channel;
+use crate::connect::client::connect_client;
 use crate::connect::{grant_end, probe};
 use crate::output::exit::{Code, Exit};
-use crate::output::print::{at_most, millis, text};
+use crate::output::print::{format_rounded_up, safe_text, to_millis};
 use reason_file::ReasonFile;
 use rustix::process::{Pid, Signal};
 use std::time::Duration;
@@ -36,7 +36,7 @@ pub(super) async fn run_wrapper(work: &WorkArgs) -> Result<u8, Exit> {
         match result.stop_signal() {
             Some(signal) if signal == Signal::INT.as_raw() => return Ok(exit_by_sigint()),
             Some(_) => return Ok(0),
-            None if result.may_repeat() => {}
+            None if result.can_repeat() => {}
             None => return result.exit_code(),
         }
     }
@@ -56,12 +56,12 @@ async fn hold_item(
     wrapper: Pid,
     supervisor: &mut SupervisorHandle,
 ) -> Result<(), Exit> {
-    let client = service(&work.run.service)?;
+    let client = connect_client(&work.run.service)?;
     let holder = work.holder.clone();
-    let holder = holder.unwrap_or_else(|| holder_name::of(wrapper, work.run.program()));
+    let holder = holder.unwrap_or_else(|| holder_name::for_process(wrapper, work.run.program()));
     let taken = select! { biased;
-        taken = next_item(&client, &holder, work) => Some(taken?),
-        _ = supervisor.finished() => None,
+        taken = wait_for_item(&client, &holder, work) => Some(taken?),
+        _ = supervisor.wait_until_finished() => None,
     };
     let Some(mut taken) = taken else {
         close_client(client).await; // ends the wait
@@ -70,24 +70,24 @@ async fn hold_item(
     // A worker must also run where it can write no file, as in a read-only container.
     let reasons = ReasonFile::create(taken.fence()).ok();
     let (start, margin) = (
-        command_start(taken.item(), reasons.as_ref()),
+        build_command_start(taken.item(), reasons.as_ref()),
         keeper::margin_for_ttl(work.ttl),
     );
     let mut command = GuardedCommand::start(&mut taken, supervisor, start, margin);
     match command.wait().await {
         Ok(result) => {
             let reason = reasons.and_then(|file| file.last_line());
-            report(client, taken, (result, reason), work).await
+            report_result(client, taken, (result, reason), work).await
         }
         Err(exit) if command.is_revoked() => {
-            report(client, taken, (CommandResult::Cancelled, None), work).await?;
+            report_result(client, taken, (CommandResult::Cancelled, None), work).await?;
             Err(exit)
         }
         Err(exit) => Err(exit),
     }
 }
 
-fn request(client: &Client, work: &WorkArgs) -> TakeRequest {
+fn take_request(client: &Client, work: &WorkArgs) -> TakeRequest {
     let request = client.take(&work.queue).order(work.order).ttl(work.ttl);
     let request = request.tolerates(work.tolerates.clone().unwrap_or_default());
     match &work.selector {
@@ -97,8 +97,8 @@ fn request(client: &Client, work: &WorkArgs) -> TakeRequest {
 }
 
 /// Waits for an item, also while no server answers.
-async fn next_item(client: &Client, holder: &str, work: &WorkArgs) -> Result<ItemGuard, Exit> {
-    let request = request(client, work).holder(holder);
+async fn wait_for_item(client: &Client, holder: &str, work: &WorkArgs) -> Result<ItemGuard, Exit> {
+    let request = take_request(client, work).holder(holder);
     let wait = work
         .wait
         .map(|wait| keeper::remaining_wait(wait, &work.run));
@@ -110,7 +110,7 @@ async fn next_item(client: &Client, holder: &str, work: &WorkArgs) -> Result<Ite
         let error = match request.clone().wait(wait).acquire().await {
             Ok(taken) => return Ok(taken),
             Err(error) if clock::now() < end && is_transient(&error) => error,
-            Err(error) => return Err(not_acquired(&error)),
+            Err(error) => return Err(not_acquired_error(&error)),
         };
         if error.is_no_service() && !std::mem::replace(&mut has_printed_outage, true) {
             report_outage(client, &error, &work.run.service).await?;
@@ -134,7 +134,7 @@ fn is_transient(error: &Error) -> bool {
 
 /// Prints why no server answers. Fails if the worker's credentials have never fitted the servers.
 async fn report_outage(client: &Client, error: &Error, service: &ServiceArgs) -> Result<(), Exit> {
-    let outage = probe::diagnose(&error.to_string(), &service.endpoints()).await;
+    let outage = probe::diagnose_no_service(&error.to_string(), &service.endpoints()).await;
     let has_connected = client.config().is_some();
     if outage.code == Code::NotPermitted && !has_connected {
         return Err(outage);
@@ -143,11 +143,11 @@ async fn report_outage(client: &Client, error: &Error, service: &ServiceArgs) ->
     Ok(())
 }
 
-fn command_start(item: &ItemView, reasons: Option<&ReasonFile>) -> CommandStart {
+fn build_command_start(item: &ItemView, reasons: Option<&ReasonFile>) -> CommandStart {
     let path = reasons.map_or_else(|| "/dev/null".into(), ReasonFile::path);
     let variables = [
         ("ITEM_ID", item.id.to_string()),
-        ("ITEM_CHANNEL", channel_of(item)),
+        ("ITEM_CHANNEL", format_channel(item)),
         ("ITEM_ATTEMPT", item.attempts.to_string()),
         ("ITEM_REASON_FILE", path.display().to_string()),
     ];
@@ -159,7 +159,7 @@ fn command_start(item: &ItemView, reasons: Option<&ReasonFile>) -> CommandStart 
 }
 
 /// Reports the result of the command. Fails if the item was lost before.
-async fn report(
+async fn report_result(
     client: Client,
     taken: ItemGuard,
     (result, reason): (CommandResult, Option<String>),
@@ -184,7 +184,7 @@ async fn report(
                 if !had_ended {
                     eprintln!(
                         "tenure: {} went back, and counts no attempt",
-                        describe(&item)
+                        describe_item(&item)
                     );
                 }
             })
@@ -208,7 +208,9 @@ async fn report(
             }
             None
         }
-        Err(error) if error.is(codes::NOT_HELD) => grant_end::how(&client, channel, fence).await,
+        Err(error) if error.is(codes::NOT_HELD) => {
+            grant_end::find_loss_reason(&client, channel, fence).await
+        }
         Err(error) => return Err(error.into()),
     };
     close_client(client).await;
@@ -220,13 +222,21 @@ fn print_failure(item: &ItemView, status: Option<u8>, next: Option<Duration>) {
     let next = match next {
         None => "it has no attempts left".to_owned(),
         Some(Duration::ZERO) => "a push has replaced it".to_owned(),
-        Some(pause) => format!("the next one is in {}", at_most(millis(pause))),
+        Some(pause) => format!("the next one is in {}", format_rounded_up(to_millis(pause))),
     };
     let status = status.map(|status| format!(" with exit status {status}"));
-    let (name, attempt, status) = (describe(item), item.attempts, status.unwrap_or_default());
+    let (name, attempt, status) = (
+        describe_item(item),
+        item.attempts,
+        status.unwrap_or_default(),
+    );
     eprintln!("tenure: {name} failed in attempt {attempt}{status}; {next}");
 }
 
-fn describe(item: &ItemView) -> String {
-    format!("item {} of {}", item.id, text(item.channel.to_string()))
+fn describe_item(item: &ItemView) -> String {
+    format!(
+        "item {} of {}",
+        item.id,
+        safe_text(item.channel.to_string())
+    )
 }

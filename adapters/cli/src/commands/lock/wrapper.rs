@@ -2,13 +2,13 @@
 //! and it exits with the command's status when the keeper has released the lock.
 
 use super::channel::{Channel, send_descriptor};
-use super::children::{ChildEvent, ChildReaper, this_program};
+use super::children::{ChildEvent, ChildReaper, reexec_command};
 use super::messages::{FromWrapper, RunOutcome, SupervisorSetup, ToWrapper};
 use super::process_tree::{KEEPER_NAME, Process};
 use super::signals::{self, DELIVERY_WINDOW};
 use super::supervisor::sleep_until;
 use crate::args::RunArgs;
-use crate::commands::parser::leading_options::arguments;
+use crate::commands::parser::leading_options::normalized_args;
 use crate::output::exit::{Code, Exit};
 use crate::output::log;
 use rustix::process::{Pid, Signal, WaitStatus, getpid};
@@ -70,7 +70,7 @@ impl RunResult {
 
     /// Whether another run may succeed: the system can run the command, and the keeper had no other
     /// problem than a lost lock.
-    pub(super) fn may_repeat(&self) -> bool {
+    pub(super) fn can_repeat(&self) -> bool {
         let is_passing = |code| code == 0 || code == Code::Lost as u8;
         self.keeper_code.is_none_or(is_passing)
             && !matches!(self.outcome, Some(RunOutcome::ExecFailed(_)))
@@ -84,7 +84,7 @@ impl RunResult {
 
 impl<'a> Wrapper<'a> {
     pub(super) fn new(args: &'a RunArgs, leave_running: bool) -> io::Result<Self> {
-        log::be_quiet(args.quiet);
+        log::set_quiet(args.quiet);
         Ok(Self {
             args,
             leave_running,
@@ -154,7 +154,7 @@ impl<'a> Wrapper<'a> {
                     }
                     None => finished_at = Some(clock::now()),
                 },
-                Some((pid, event)) = self.children.next() => match event {
+                Some((pid, event)) = self.children.next_event() => match event {
                     // A suspended keeper would let the lock expire while the command runs on.
                     ChildEvent::Stopped(_) if pid == keeper => {
                         signals::send(keeper, Signal::CONT);
@@ -188,8 +188,8 @@ impl<'a> Wrapper<'a> {
             stop_timeout: self.args.stop_timeout,
             leave_running: self.leave_running,
         }));
-        let mut args = arguments().into_iter();
-        let keeper = this_program(KEEPER_NAME)
+        let mut args = normalized_args().into_iter();
+        let keeper = reexec_command(KEEPER_NAME)
             .args(args.next()) // `lock` or `work`
             .arg("--attached")
             .arg(format!("--waited-ms={}", waited.as_millis()))
@@ -229,7 +229,7 @@ fn exit_code_of_keeper(status: WaitStatus) -> u8 {
 /// signal. This process can't remove its handler, but a new program has none, so it runs itself
 /// again. Returns an exit code only if that fails.
 pub(super) fn exit_by_sigint() -> u8 {
-    let error = this_program("tenure").arg(INTERRUPT_ARG).exec();
+    let error = reexec_command("tenure").arg(INTERRUPT_ARG).exec();
     tracing::debug!(%error, "this process can't end by SIGINT");
     SIGINT_STATUS
 }

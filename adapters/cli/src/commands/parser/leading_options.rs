@@ -11,11 +11,11 @@ use std::iter::Peekable;
 const OPTIONS: [&str; 4] = ["--endpoints", "--root", "--zone", "--patience"];
 
 /// The arguments of this process, with the command first and without the program's name.
-pub(crate) fn arguments() -> Vec<OsString> {
-    command_first(std::env::args_os().skip(1))
+pub(crate) fn normalized_args() -> Vec<OsString> {
+    move_command_first(std::env::args_os().skip(1))
 }
 
-pub(crate) fn command_first(words: impl Iterator<Item = OsString>) -> Vec<OsString> {
+pub(crate) fn move_command_first(words: impl Iterator<Item = OsString>) -> Vec<OsString> {
     let mut words = words.peekable();
     let mut options = take_options(&mut words);
     let Some(command) = words.next() else {
@@ -55,7 +55,7 @@ fn has_subcommands(name: &OsString) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::{OPTIONS, command_first};
+    use super::{OPTIONS, move_command_first};
     use crate::args::ServiceArgs;
     use clap::{Args as _, Command};
 
@@ -76,7 +76,7 @@ mod tests {
             ("--zone z help lock", "help lock"),
             ("--zones z ls", "--zones z ls"),
         ] {
-            let words = command_first(typed.split(' ').map(Into::into));
+            let words = move_command_first(typed.split(' ').map(Into::into));
             assert_eq!(words, Vec::from_iter(parsed.split(' ')));
         }
     }

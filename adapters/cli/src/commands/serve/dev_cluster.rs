@@ -2,7 +2,9 @@
 //! the user can kill one. This process starts them and reports their state.
 
 use crate::args::ServeArgs;
-use crate::commands::serve::{IN_THE_WAY, curl, endpoints, print, with_root};
+use crate::commands::serve::{
+    CONFLICT_ADVICE, curl_example_line, endpoints_line, print_unbuffered, root_example_line,
+};
 use crate::output::exit::{Code, Exit};
 use clap::ValueEnum as _;
 use std::io::{BufRead as _, BufReader};
@@ -23,7 +25,7 @@ pub(crate) const THIS_PROGRAM: &str = "/proc/self/exe";
 /// The name of the file with the shared token key.
 const KEY_FILE: &str = "token.key";
 /// How long the servers may take to stop.
-const STOP_PATIENCE: Duration = Duration::from_secs(3);
+const STOP_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Several development servers, with a common directory and token key.
 pub(crate) struct DevCluster {
@@ -35,7 +37,7 @@ pub(crate) struct DevCluster {
 }
 
 impl DevCluster {
-    pub(crate) fn of(serve: &ServeArgs) -> Self {
+    pub(crate) fn from_args(serve: &ServeArgs) -> Self {
         Self {
             data: serve.data.clone().unwrap_or_else(|| "./tenure-dev".into()),
             port: serve.port,
@@ -46,7 +48,7 @@ impl DevCluster {
 
     /// The settings of one of the servers, which are numbered from 1.
     pub(crate) fn settings(&self, member: u16) -> Settings {
-        let data = data_of(&self.data, member);
+        let data = member_data_dir(&self.data, member);
         let key = self.data.join(KEY_FILE);
         let mut settings = Settings::dev_member(&data, self.port, member, self.count, Some(&key));
         settings.tls = self.tls;
@@ -55,12 +57,12 @@ impl DevCluster {
 
     /// The command that runs one of the servers. It reports on standard output, and stops when
     /// standard input ends.
-    pub(crate) fn command(&self, member: u16) -> Command {
-        self.command_of(Path::new(THIS_PROGRAM), member)
+    pub(crate) fn server_command(&self, member: u16) -> Command {
+        self.command_with_program(Path::new(THIS_PROGRAM), member)
     }
 
-    /// Like [`DevCluster::command`], with any build of Tenure.
-    pub(crate) fn command_of(&self, program: &Path, member: u16) -> Command {
+    /// Like [`DevCluster::server_command`], with any build of Tenure.
+    pub(crate) fn command_with_program(&self, program: &Path, member: u16) -> Command {
         let mut command = Command::new(program);
         command
             .arg0("tenure")
@@ -78,18 +80,18 @@ impl DevCluster {
 }
 
 /// The data directory of one of the servers whose common directory is `data`.
-fn data_of(data: &Path, member: u16) -> PathBuf {
+fn member_data_dir(data: &Path, member: u16) -> PathBuf {
     data.join(format!("server-{member}"))
 }
 
 /// Makes the token key that several development servers share, unless it exists. If they have data, it
 /// is lost, and they say so.
-pub(crate) fn make_shared_key(data: &Path) -> Result<(), Exit> {
+pub(crate) fn ensure_shared_key(data: &Path) -> Result<(), Exit> {
     tenure_server::create_private_folder(data)
-        .map_err(Exit::about(Code::System, data.display()))?;
+        .map_err(Exit::with_subject(Code::System, data.display()))?;
     let path = data.join(KEY_FILE);
-    if !path.exists() && !data_of(data, 1).exists() {
-        token_key::make(&path).map_err(Exit::system)?;
+    if !path.exists() && !member_data_dir(data, 1).exists() {
+        token_key::generate(&path).map_err(Exit::system)?;
     }
     Ok(())
 }
@@ -108,9 +110,9 @@ struct StartedServer {
 }
 
 pub(crate) fn run(serve: &ServeArgs) -> Result<(), Exit> {
-    let dev = DevCluster::of(serve);
-    look_for_others(&dev)?;
-    make_shared_key(&dev.data)?;
+    let dev = DevCluster::from_args(serve);
+    check_ports_free(&dev)?;
+    ensure_shared_key(&dev.data)?;
     let notifier = Notifier::start()?;
     let (tell, news) = mpsc::channel(64);
     let format = serve.log_format.to_possible_value();
@@ -118,25 +120,30 @@ pub(crate) fn run(serve: &ServeArgs) -> Result<(), Exit> {
     let log_format = ["--log-format", format.get_name()];
     let mut servers = Vec::new();
     for member in 1..=dev.count {
-        let mut command = dev.command(member);
-        serve.notify.pass_on(&mut command);
+        let mut command = dev.server_command(member);
+        serve.notify.forward_flags(&mut command);
         let mut child = command.arg0("tenure").args(log_format).spawn()?;
         let (pid, stdin) = (child.id(), child.stdin.take());
         servers.push(StartedServer { pid, stdin });
         let tell = tell.clone();
-        std::thread::spawn(move || listen(member, child, &tell));
+        std::thread::spawn(move || forward_reports(member, child, &tell));
     }
     drop(tell);
-    print(&banner(&dev, &servers));
-    block_on(watch(&dev, &mut servers, news, notifier.reporter()))?
+    print_unbuffered(&format_banner(&dev, &servers));
+    block_on(monitor_servers(
+        &dev,
+        &mut servers,
+        news,
+        notifier.reporter(),
+    ))?
 }
 
 /// Checks whether the ports are free. Otherwise each server would report it, after the banner.
-fn look_for_others(dev: &DevCluster) -> Result<(), Exit> {
+fn check_ports_free(dev: &DevCluster) -> Result<(), Exit> {
     for member in 1..=dev.count {
         let own = dev.settings(member).member;
         for address in [&own.http, &own.client, &own.peer] {
-            let in_use = |error| Exit::system(format!("{address}: {error}; {IN_THE_WAY}"));
+            let in_use = |error| Exit::system(format!("{address}: {error}; {CONFLICT_ADVICE}"));
             TcpListener::bind(address).map_err(in_use)?;
         }
     }
@@ -144,7 +151,7 @@ fn look_for_others(dev: &DevCluster) -> Result<(), Exit> {
 }
 
 /// Passes on the reports of a server until its process ends.
-fn listen(member: u16, mut child: Child, tell: &mpsc::Sender<ServerReport>) {
+fn forward_reports(member: u16, mut child: Child, tell: &mpsc::Sender<ServerReport>) {
     if let Some(stdout) = child.stdout.take() {
         for line in BufReader::new(stdout).lines().map_while(Result::ok) {
             if line == "leads" && tell.blocking_send(ServerReport::Leads(member)).is_err() {
@@ -157,7 +164,7 @@ fn listen(member: u16, mut child: Child, tell: &mpsc::Sender<ServerReport>) {
     drop(tell.blocking_send(ServerReport::Gone(member, code)));
 }
 
-async fn watch(
+async fn monitor_servers(
     dev: &DevCluster,
     servers: &mut [StartedServer],
     mut news: mpsc::Receiver<ServerReport>,
@@ -168,17 +175,17 @@ async fn watch(
     loop {
         let told = select! { biased;
             told = news.recv() => told,
-            () = stop.asked() => {
-                reporter.stops();
+            () = stop.recv() => {
+                reporter.on_stopping();
                 stop_all(servers, &mut news).await;
                 return Ok(());
             }
         };
         match told {
             Some(ServerReport::Leads(member)) if leader != Some(member) => {
-                print(&leads(dev, member, servers, lost_at.take()));
+                print_unbuffered(&new_leader_message(dev, member, servers, lost_at.take()));
                 leader = Some(member);
-                reporter.supervises(Ok(()));
+                reporter.on_supervising(Ok(()));
             }
             Some(ServerReport::Leads(_)) => {}
             Some(ServerReport::Gone(member, code)) => {
@@ -190,11 +197,15 @@ async fn watch(
                 }
                 if leader == Some(member) {
                     lost_at = Some(clock::now());
-                    reporter.supervises(Err("no server leads".to_owned()));
+                    reporter.on_supervising(Err("no server leads".to_owned()));
                 }
                 match is_removed {
-                    true => print(&removed(member)),
-                    false => print(&gone(dev, member, servers[usize::from(member) - 1].pid)),
+                    true => print_unbuffered(&server_removed_message(member)),
+                    false => print_unbuffered(&server_ended_message(
+                        dev,
+                        member,
+                        servers[usize::from(member) - 1].pid,
+                    )),
                 }
             }
             None => return Ok(()),
@@ -209,12 +220,12 @@ async fn stop_all(servers: &mut [StartedServer], news: &mut mpsc::Receiver<Serve
     }
     // The channel closes when the last process has ended.
     let all = async { while news.recv().await.is_some() {} };
-    if clock::timeout(STOP_PATIENCE, all).await.is_none() {
+    if clock::timeout(STOP_TIMEOUT, all).await.is_none() {
         tracing::warn!("some servers did not stop in time");
     }
 }
 
-fn banner(dev: &DevCluster, servers: &[StartedServer]) -> String {
+fn format_banner(dev: &DevCluster, servers: &[StartedServer]) -> String {
     let (version, count, data) = (env!("CARGO_PKG_VERSION"), dev.count, dev.data.display());
     let tls = if dev.tls { "with TLS" } else { "no TLS" };
     let mut text = format!(
@@ -227,13 +238,15 @@ fn banner(dev: &DevCluster, servers: &[StartedServer]) -> String {
     }
     let native: Vec<&String> = all.iter().map(|one| &one.member.client).collect();
     if dev.tls {
-        return text + &with_root(&dev.data) + &endpoints(&native);
+        return text + &root_example_line(&dev.data) + &endpoints_line(&native);
     }
     let http = &all[0].member.http;
-    text + &format!("  dashboard http://{http}/ui\n") + &curl(http) + &endpoints(&native)
+    text + &format!("  dashboard http://{http}/ui\n")
+        + &curl_example_line(http)
+        + &endpoints_line(&native)
 }
 
-fn leads(
+fn new_leader_message(
     dev: &DevCluster,
     member: u16,
     servers: &[StartedServer],
@@ -252,7 +265,7 @@ fn leads(
     )
 }
 
-fn gone(dev: &DevCluster, member: u16, pid: u32) -> String {
+fn server_ended_message(dev: &DevCluster, member: u16, pid: u32) -> String {
     let (servers, port, data) = (dev.count, dev.port, dev.data.display());
     let tls = if dev.tls { " --tls" } else { "" };
     format!(
@@ -261,7 +274,7 @@ fn gone(dev: &DevCluster, member: u16, pid: u32) -> String {
     )
 }
 
-fn removed(member: u16) -> String {
+fn server_removed_message(member: u16) -> String {
     format!(
         "Server {member} was removed from the cluster. If another server has replaced it, start that one with its own command.\n"
     )
@@ -269,7 +282,7 @@ fn removed(member: u16) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::{DevCluster, StartedServer, gone, leads};
+    use super::{DevCluster, StartedServer, new_leader_message, server_ended_message};
     use tenure_core::base::time::HostTime;
 
     #[test]
@@ -285,13 +298,14 @@ mod tests {
                 "Server 2 (pid 7) has ended. Restart it:  \
                  tenure serve {options} --servers 3 --port 7600 --data dev --member 2\n"
             );
-            assert_eq!(gone(&dev, 2, 7), wanted);
+            assert_eq!(server_ended_message(&dev, 2, 7), wanted);
             let servers = [StartedServer {
                 pid: 6,
                 stdin: None,
             }];
-            let line =
-                tenure_rt::block_on(async { leads(&dev, 1, &servers, Some(HostTime::ZERO)) });
+            let line = tenure_rt::block_on(async {
+                new_leader_message(&dev, 1, &servers, Some(HostTime::ZERO))
+            });
             let line = line.expect("there is a runtime");
             let wanted = format!("dashboard {scheme}://127.0.0.1:7600/ui\n");
             assert!(line.ends_with(&wanted), "{line}");

@@ -1,4 +1,4 @@
-use super::{lines, row};
+use super::{format_lines, to_row};
 use bytes::Bytes;
 use tenure_client::{Fence, HolderView, Key, LockView, Mode};
 use tenure_core::base::limits::HOLDERS_SHOWN_MAX;
@@ -40,24 +40,24 @@ fn each_of_many_holders_is_told_with_its_fence() {
         "  held by   host-17   shared   fence 17   5 s ago",
         "  held by   host-18   shared   fence 18   5 s ago",
     ];
-    assert_eq!(lines(&view), told);
+    assert_eq!(format_lines(&view), told);
     let told = ["db", "shared", "-", "0", "host-17 and 1 more"];
-    assert_eq!(row(&view), told);
+    assert_eq!(to_row(&view), told);
 }
 
 #[test]
 fn permits_are_added_up() {
     let permits = |n| Mode::Permits { n, capacity: 5 };
     let view = held_by(vec![holder(1, permits(1)), holder(2, permits(3))]);
-    assert_eq!(lines(&view)[0], "db   4 of 5   2 holders");
-    assert_eq!(row(&view)[1], "4 of 5");
+    assert_eq!(format_lines(&view)[0], "db   4 of 5   2 holders");
+    assert_eq!(to_row(&view)[1], "4 of 5");
 }
 
 #[test]
 fn what_ends_with_a_lock_is_told_with_it() {
     let mut one = holder(17, Mode::Exclusive);
     one.others = vec![key("part/a"), key("part/c")];
-    let told = lines(&held_by(vec![one]));
+    let told = format_lines(&held_by(vec![one]));
     assert_eq!(told[0], "db   exclusive   fence 17");
     let others = "  with      part/a, part/c: one claim, whose locks end together";
     assert_eq!(told[2], others);
@@ -67,7 +67,7 @@ fn what_ends_with_a_lock_is_told_with_it() {
 fn a_list_that_is_cut_off_says_so() {
     let holders = (1..).take(HOLDERS_SHOWN_MAX);
     let view = held_by(holders.map(|fence| holder(fence, Mode::Shared)).collect());
-    let told = lines(&view);
+    let told = format_lines(&view);
     assert_eq!(told[0], "db   shared   100 or more holders");
     let last = "  and perhaps more: only 100 are shown";
     assert_eq!(told.last().map(String::as_str), Some(last));

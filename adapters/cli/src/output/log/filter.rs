@@ -1,6 +1,6 @@
 //! Parses `TENURE_LOG`: a level, or one for each part of the program.
 
-use tenure_core::base::values::bare;
+use tenure_core::base::values::trim_pasted;
 use tracing_subscriber::EnvFilter;
 
 pub(super) const VARIABLE: &str = "TENURE_LOG";
@@ -13,10 +13,13 @@ pub(super) fn parse(said: &str, default: &str) -> Result<EnvFilter, String> {
     let refused = |error| format!("{VARIABLE}={said}: {error}");
     // A filter of spans contains commas and equals signs of its own.
     if said.contains('[') {
-        return EnvFilter::try_new(bare(said)).map_err(|error| refused(error.to_string()));
+        return EnvFilter::try_new(trim_pasted(said)).map_err(|error| refused(error.to_string()));
     }
-    let words = bare(said).split(',').map(bare);
-    let words: Vec<String> = words.filter(|word| !word.is_empty()).map(usual).collect();
+    let words = trim_pasted(said).split(',').map(trim_pasted);
+    let words: Vec<String> = words
+        .filter(|word| !word.is_empty())
+        .map(normalize_level)
+        .collect();
     for word in &words {
         let (_, level) = word.rsplit_once('=').unwrap_or(("", word));
         let is_part = !word.contains('=') && word.starts_with("tenure");
@@ -36,18 +39,18 @@ pub(super) fn parse(said: &str, default: &str) -> Result<EnvFilter, String> {
 }
 
 /// Replaces the names that other programs use for a level.
-fn usual(word: &str) -> String {
+fn normalize_level(word: &str) -> String {
     let (part, level) = word.rsplit_once('=').unwrap_or(("", word));
-    let lower = bare(level).to_ascii_lowercase();
+    let lower = trim_pasted(level).to_ascii_lowercase();
     let level = match &*lower {
         "warning" => "warn",
         "err" | "fatal" | "critical" => "error",
         known if LEVELS.contains(&known) => known,
-        _ => bare(level),
+        _ => trim_pasted(level),
     };
     match part.is_empty() {
         true => level.to_owned(),
-        false => format!("{}={level}", bare(part)),
+        false => format!("{}={level}", trim_pasted(part)),
     }
 }
 

@@ -24,7 +24,7 @@ mod tests {
     use super::OneLineWriter;
     use std::io::Write as _;
 
-    fn written(event: &str) -> String {
+    fn write_to_string(event: &str) -> String {
         let mut line = OneLineWriter(Vec::new());
         line.write_all(event.as_bytes()).expect("there is room");
         String::from_utf8(line.0).expect("it is text")
@@ -34,8 +34,8 @@ mod tests {
     fn an_event_is_one_line_and_json_keeps_its_meaning() {
         let text = "a\nb\r\u{1b}\u{85}\u{9b}\u{2028}\u{202e}é";
         let escaped = "a\\nb\\u000d\\u001b\\u0085\\u009b\\u2028\\u202eé\n";
-        assert_eq!(written(&format!("{text}\n")), escaped);
-        let json = written(&format!("{}\n", serde_json::json!(text)));
+        assert_eq!(write_to_string(&format!("{text}\n")), escaped);
+        let json = write_to_string(&format!("{}\n", serde_json::json!(text)));
         assert_eq!(
             serde_json::from_str::<String>(&json).expect("it is JSON"),
             text

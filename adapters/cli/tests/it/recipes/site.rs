@@ -30,7 +30,7 @@ pub(super) fn blocks<const N: usize>(title: &str) -> [&'static str; N] {
 }
 
 /// A recipe with a shorter time or a smaller number.
-pub(super) fn with(recipe: &str, shown: &str, used: &str) -> String {
+pub(super) fn substitute(recipe: &str, shown: &str, used: &str) -> String {
     assert!(recipe.contains(shown), "no {shown} in {recipe}");
     recipe.replace(shown, used)
 }
@@ -45,21 +45,21 @@ impl Shell {
     }
 
     /// Waits for the end, checks the exit code, and returns the output.
-    pub(super) fn ends(mut self, code: i32) -> String {
-        let status = self.0.end(PATIENCE);
+    pub(super) fn expect_exit(mut self, code: i32) -> String {
+        let status = self.0.wait_for_exit(PATIENCE);
         assert_eq!(status.code(), Some(code), "{}", self.0.output());
         self.0.output()
     }
 
-    pub(super) fn says(&self, text: &str) {
+    pub(super) fn wait_for_line(&self, text: &str) {
         let find = |line: &str| line.contains(text).then_some(());
-        self.0.line(PATIENCE, text, find);
+        self.0.wait_for_line(PATIENCE, text, find);
     }
 }
 
 impl Drop for Shell {
     fn drop(&mut self) {
-        if !self.0.is_over() {
+        if !self.0.has_exited() {
             self.signal(Signal::KILL);
         }
     }
@@ -97,7 +97,7 @@ impl RecipeRunner {
     }
 
     pub(super) fn run(&self, script: &str) -> String {
-        self.start("test", script).ends(0)
+        self.start("test", script).expect_exit(0)
     }
 
     /// The lines that the programs have noted.
@@ -107,7 +107,7 @@ impl RecipeRunner {
         text.lines().map(str::to_owned).collect()
     }
 
-    pub(super) fn until_started(&self, count: usize) {
+    pub(super) fn wait_until_started(&self, count: usize) {
         wait_until("the programs start", || self.started().len() >= count);
     }
 
@@ -122,16 +122,16 @@ impl RecipeRunner {
         serde_json::from_str(&shown).expect("it is JSON")
     }
 
-    pub(super) fn until_held(&self, lock: &str) {
+    pub(super) fn wait_until_held(&self, lock: &str) {
         wait_until("it is held", || self.show(lock)["holders"][0].is_object());
     }
 
-    pub(super) fn until_waiting(&self, lock: &str, count: usize) {
+    pub(super) fn wait_for_waiters(&self, lock: &str, count: usize) {
         wait_until("the claims wait", || self.show(lock)["waiting"] == count);
     }
 
     /// Takes a lock from its holder, as an operator does.
-    pub(super) fn free(&self, lock: &str) {
+    pub(super) fn force_unlock(&self, lock: &str) {
         let fence = &self.show(lock)["holders"][0]["fence"];
         self.run(&format!(
             "tenure force-unlock {lock} --fence {fence} --reason test"

@@ -2,7 +2,7 @@
 
 use crate::commands::{Service, wait_until};
 use crate::limits::words;
-use crate::process_tree::helper_of;
+use crate::process_tree::find_descendant;
 use crate::runner::{RunningProcess, signal};
 use serde_json::{Value, json};
 use std::fs;
@@ -19,12 +19,12 @@ fn failed_items_name_their_cause_and_are_retried_or_dropped_together() {
         ("c", "printf 'é%.0s' $(seq 200) >$ITEM_REASON_FILE; exit 5"),
     ];
     for (name, script) in scripts {
-        service.line(&format!("push jobs name=\"{name}\" --attempts 1"));
+        service.run_line(&format!("push jobs name=\"{name}\" --attempts 1"));
         let mut work = words("work jobs --once --holder ann -- sh -c");
         work.push(script);
         assert!(!service.run(&work).status.success());
     }
-    let failed = service.values("items jobs --failed");
+    let failed = service.json_values("items jobs --failed");
     let causes = failed.iter().map(|item| item["last_failure"].clone());
     let expected = [(3, "no \x1bdisk"), (4, "sh failed"), (5, &"é".repeat(127))].map(
         |(status, reason)| json!({ "worker": "ann", "exit_status": status, "reason": reason }),
@@ -34,7 +34,7 @@ fn failed_items_name_their_cause_and_are_retried_or_dropped_together() {
         (&failed[0]["attempts_max"], &failed[0]["max_attempts"]),
         (&json!(1), &json!(1))
     );
-    let table = service.line("items jobs");
+    let table = service.run_line("items jobs");
     assert!(
         table.contains("ann") && table.contains("exit status 4: sh failed"),
         "{table}"
@@ -43,36 +43,36 @@ fn failed_items_name_their_cause_and_are_retried_or_dropped_together() {
     let pointed = service.run(&words("queue jobs")).stderr;
     assert!(String::from_utf8_lossy(&pointed).ends_with("run: tenure items jobs\n"));
 
-    service.line(r#"push jobs name="later" --delay 1h"#);
-    let retried = service.values(r#"items jobs --retry name="b""#);
+    service.run_line(r#"push jobs name="later" --delay 1h"#);
+    let retried = service.json_values(r#"items jobs --retry name="b""#);
     assert_eq!(
         retried,
         [json!({ "queue": "jobs", "item": failed[1]["item"] })]
     );
     let retried = failed[1]["item"].as_str().expect("it is an ID");
     let line = format!("items jobs --failed --drop {retried}");
-    service.fails(&line, 1, "is not among the failed items of jobs");
+    service.assert_fails(&line, 1, "is not among the failed items of jobs");
     assert_eq!(
         service
-            .values(r#"items jobs --failed --drop name!="c""#)
+            .json_values(r#"items jobs --failed --drop name!="c""#)
             .len(),
         1
     );
-    assert_eq!(service.values("items jobs --retry all").len(), 1);
+    assert_eq!(service.json_values("items jobs --retry all").len(), 1);
     assert_eq!(
         super::states(&service),
         json!([["waiting", 0], ["waiting", 0], ["delayed", 0]])
     );
     assert!(
         service
-            .line("items jobs --drop ALL")
+            .run_line("items jobs --drop ALL")
             .starts_with("Dropped 3 items.")
     );
-    service.fails("items jobs --drop everything", 2, "expected an item's ID");
+    service.assert_fails("items jobs --drop everything", 2, "expected an item's ID");
 }
 
 fn last_reason(service: &Service, queue: &str) -> Value {
-    service.values(&format!("items {queue}"))[0]["last_failure"]["reason"].take()
+    service.json_values(&format!("items {queue}"))[0]["last_failure"]["reason"].take()
 }
 
 #[test]
@@ -85,7 +85,7 @@ fn the_reason_is_the_start_of_the_last_line_however_the_file_was_written() {
         ("removed", "rm $F", "sh failed"),
         ("pipe", "rm $F; mkfifo $F", "sh failed"),
     ] {
-        service.line(&format!("push {queue} --attempts 1"));
+        service.run_line(&format!("push {queue} --attempts 1"));
         let script = format!("F=$ITEM_REASON_FILE; {script}; exit 3");
         service.run(&["work", queue, "--once", "--", "sh", "-c", &script]);
         let reason = last_reason(&service, queue);
@@ -101,13 +101,16 @@ fn a_killed_worker_leaves_no_file_and_its_last_note_is_not_the_reason() {
     let files = || fs::read_dir(&folder).expect("it exists").count();
     let script = "echo step 1 ok >$ITEM_REASON_FILE; echo began; exec sleep 600";
     for process in ["wrapper", "tenure-supervisor", "tenure-keeper"] {
-        service.line(&format!("push {process} --attempts 1"));
+        service.run_line(&format!("push {process} --attempts 1"));
         let mut work = service.command(&["work", process, "--once", "--", "sh", "-c", script]);
         let mut worker = RunningProcess::run(work.env("TMPDIR", folder.path()));
         worker.line_with("began");
         assert_eq!(files(), 1);
         let wrapper = worker.child.id();
-        signal("-KILL", helper_of(wrapper, process).unwrap_or(wrapper));
+        signal(
+            "-KILL",
+            find_descendant(wrapper, process).unwrap_or(wrapper),
+        );
         wait_until("the file is gone", || files() == 0);
         // Without its keeper, the item fails only after the ttl.
         if process != "tenure-keeper" {
@@ -122,8 +125,8 @@ fn a_killed_worker_leaves_no_file_and_its_last_note_is_not_the_reason() {
 #[test]
 fn the_advice_to_list_items_has_only_the_flags_that_were_given() {
     let service = Service::start();
-    service.line("zone z locks=none");
-    service.line("push jobs --zone z");
+    service.run_line("zone z locks=none");
+    service.run_line("push jobs --zone z");
     for (line, end) in [
         ("queue jobs", "items jobs\n"),
         ("queue jobs --zone z", "items jobs --zone z\n"),

@@ -27,8 +27,8 @@ const KINDS: [[&str; 4]; 4] = [
 #[test]
 fn every_kind_of_claim_is_in_every_view() {
     let service = Service::start();
-    service.line("limit add per-repo --group repo --max 1");
-    service.line("push jobs");
+    service.run_line("limit add per-repo --group repo --max 1");
+    service.run_line("push jobs");
     let mut running = Vec::new();
     for [kind, flags, ..] in KINDS {
         let verb = match flags {
@@ -39,11 +39,12 @@ fn every_kind_of_claim_is_in_every_view() {
             let name = format!("{kind}-{role}");
             let line = format!("{verb} --holder {name} -- sleep 600");
             running.push(RunningProcess::run(&mut service.command(&words(&line))));
-            wait_until(&name, || service.line(view).contains(&name));
+            wait_until(&name, || service.run_line(view).contains(&name));
         }
     }
-    let [queue, top, history] = ["queue", "top", "history -n 100"].map(|view| service.line(view));
-    let listed = service.line("ls --reserved -o json");
+    let [queue, top, history] =
+        ["queue", "top", "history -n 100"].map(|view| service.run_line(view));
+    let listed = service.run_line("ls --reserved -o json");
     for [kind, _, lock, blocker] in KINDS {
         let [holder, waiter] = ["holder", "waiter"].map(|role| format!("{kind}-{role}"));
         let row = queue.lines().find(|row| row.contains(&waiter));
@@ -60,7 +61,7 @@ fn every_kind_of_claim_is_in_every_view() {
             listed.contains(&holder) && listed.contains(&waiter),
             "{listed}"
         );
-        assert!(service.line(&format!("show {lock}")).contains(&waiter));
+        assert!(service.run_line(&format!("show {lock}")).contains(&waiter));
     }
     assert!(
         top.contains("1 for items of jobs") && top.contains("1 for limit per-repo"),
@@ -68,13 +69,13 @@ fn every_kind_of_claim_is_in_every_view() {
     );
     assert_eq!(
         service
-            .values(r#"ls --reserved --selector repo="web""#)
+            .json_values(r#"ls --reserved --selector repo="web""#)
             .len(),
         2
     );
     assert!(
         service
-            .values(r#"ls --reserved --selector repo="api""#)
+            .json_values(r#"ls --reserved --selector repo="api""#)
             .is_empty()
     );
     // Each waiter ends before its holder, so that no further command starts.
@@ -84,17 +85,17 @@ fn every_kind_of_claim_is_in_every_view() {
 #[test]
 fn a_reader_learns_of_the_writer_whose_grant_writes_its_value() {
     let service = Service::start();
-    let read = service.line("acquire data --shared --holder reader -o json");
+    let read = service.run_line("acquire data --shared --holder reader -o json");
     let line = "lock data --holder writer --value here -- sleep 600";
     let writer = RunningProcess::run(&mut service.command(&words(line)));
-    wait_until("it waits", || service.line("queue").contains("writer"));
-    service.fails("acquire data --shared", 73, "writer waits to write");
-    service.line(&format!("release data --token {}", token_of(&read)));
+    wait_until("it waits", || service.run_line("queue").contains("writer"));
+    service.assert_fails("acquire data --shared", 73, "writer waits to write");
+    service.run_line(&format!("release data --token {}", token_of(&read)));
     wait_until("it writes", || {
-        service.line("show data").contains("written   here")
+        service.run_line("show data").contains("written   here")
     });
 
-    let events = service.values("history data");
+    let events = service.json_values("history data");
     let entry =
         |event: &serde_json::Value| Some(event["at"].as_str()?.split_once('.')?.0.to_owned());
     let [.., left, granted, written] = &*events else {
@@ -105,6 +106,6 @@ fn a_reader_learns_of_the_writer_whose_grant_writes_its_value() {
         ["left", "granted", "written"]
     );
     assert_eq!(entry(granted), entry(written));
-    assert!(!service.line("history data").contains("left"));
+    assert!(!service.run_line("history data").contains("left"));
     writer.stop();
 }

@@ -1,7 +1,7 @@
 //! Claims for any of many locks: the locks to choose from, and the one to begin with.
 
-use crate::context::{Context, unexpected};
-use crate::request::params::{AnyOfStrategy, ClaimParams, mode_of};
+use crate::context::{Context, reply_to_problem};
+use crate::request::params::{AnyOfStrategy, ClaimParams, resolve_mode};
 use crate::response::problem::{Problem, refuse_if};
 use bytes::Bytes;
 use std::hash::{BuildHasher, RandomState};
@@ -15,8 +15,11 @@ use tenure_core::query::Listing;
 
 /// The locks that match the request, as this server knows them. The claim names exactly these, even
 /// if others match later.
-pub(crate) async fn found(context: &Context, claim: &mut ClaimParams) -> Result<LockSet, Problem> {
-    let mode = mode_of(claim.sharing())?;
+pub(crate) async fn find_candidates(
+    context: &Context,
+    claim: &mut ClaimParams,
+) -> Result<LockSet, Problem> {
+    let mode = resolve_mode(claim.sharing())?;
     if !is_search(claim) {
         let detail =
             "name the locks in `all`, or search for them by `labels`, `selector` or `prefix`";
@@ -31,16 +34,16 @@ pub(crate) async fn found(context: &Context, claim: &mut ClaimParams) -> Result<
         limit: PAGE_MAX,
         ..Listing::default()
     };
-    let mut found = search(context, listing.clone(), true).await?;
+    let mut found = search_locks(context, listing.clone(), true).await?;
     if found.is_empty() {
         // The client may have written the labels a moment ago at another server, so ask the leader
         // too.
-        found = search(context, listing.clone(), false).await?;
+        found = search_locks(context, listing.clone(), false).await?;
     }
     if found.is_empty() {
         // Ignore taints: the claim then says what is wrong with these locks.
         listing.tolerates = None;
-        found = search(context, listing, false).await?;
+        found = search_locks(context, listing, false).await?;
     }
     let detail = "no lock matches: only locks that are in use, or have labels, can be found";
     LockSet::alike(found, mode).map_err(|_| Problem::not_found(detail))
@@ -51,10 +54,17 @@ const fn is_search(claim: &ClaimParams) -> bool {
 }
 
 /// The locks that match, at most as many as one claim can name.
-async fn search(context: &Context, listing: Listing, is_stale: bool) -> Result<Vec<Key>, Problem> {
-    let page = match context.read(Query::List(listing).ask(is_stale)).await? {
+async fn search_locks(
+    context: &Context,
+    listing: Listing,
+    is_stale: bool,
+) -> Result<Vec<Key>, Problem> {
+    let page = match context
+        .query_node(Query::List(listing).ask(is_stale))
+        .await?
+    {
         Reply::Locks { page, .. } => page,
-        reply => return Err(unexpected(reply)),
+        reply => return Err(reply_to_problem(reply)),
     };
     let mut len = 0;
     let keys = page.locks.into_iter().map(|lock| lock.key);
@@ -67,7 +77,7 @@ async fn search(context: &Context, listing: Listing, is_stale: bool) -> Result<V
 
 /// Refuses fields that would otherwise be ignored. A claim either names its locks, or searches for
 /// them.
-pub(crate) fn check(claim: &ClaimParams) -> Result<(), Problem> {
+pub(crate) fn check_search_fields(claim: &ClaimParams) -> Result<(), Problem> {
     let has_pairs = claim.key_values.is_some();
     let is_named = has_pairs || claim.all.is_some();
     let detail = "either name the locks, or search for them by `labels`, `selector` and `prefix`";
@@ -87,7 +97,7 @@ pub(crate) fn check(claim: &ClaimParams) -> Result<(), Problem> {
 }
 
 /// The index of the lock to try first, if any of them will do.
-pub(crate) fn begin(
+pub(crate) fn first_candidate_index(
     context: &Context,
     claim: &ClaimParams,
     locks: &LockSet,
@@ -101,7 +111,7 @@ pub(crate) fn begin(
         Some(AnyOfStrategy::First) => Ok(Some(0)),
         Some(AnyOfStrategy::RoundRobin) => {
             let turns = &context.state().turns;
-            let turn = turns.turn(context.zone(), locks, !context.explains());
+            let turn = turns.next_index(context.zone(), locks, !context.is_dry_run());
             Ok(u8::try_from(turn).ok())
         }
         Some(AnyOfStrategy::Random) => {

@@ -2,7 +2,7 @@
 
 use crate::context::Context;
 use crate::handlers::acquire::{any_of, connection_lock};
-use crate::request::params::{ClaimParams, SharingParams, TtlParam, mode_of};
+use crate::request::params::{ClaimParams, SharingParams, TtlParam, resolve_mode};
 use crate::response::problem::{Problem, refuse_if};
 use bytes::Bytes;
 use tenure_core::base::limits::TTL_MS_DEFAULT;
@@ -18,9 +18,9 @@ impl ClaimParams {
     }
 
     /// The locks of the claim, with the part that subjects it to limits.
-    pub(crate) fn locks(&mut self, key: Option<Key>) -> Result<LockSet, Problem> {
+    pub(crate) fn locks_with_limits(&mut self, key: Option<Key>) -> Result<LockSet, Problem> {
         let Some(pairs) = &self.limits else {
-            return self.named(key);
+            return self.named_locks(key);
         };
         let permits = self.permits.take_if(|_| self.capacity.is_none());
         let bad = |why: String| Problem::bad_value("limits", why);
@@ -32,28 +32,32 @@ impl ClaimParams {
             refuse_if(self.capacity.is_some(), "capacity", detail)?;
             return Ok(LockSet::one(limited, Mode::Shared));
         }
-        let mut parts: Vec<Part> = self.named(key)?.iter().cloned().collect();
+        let mut parts: Vec<Part> = self.named_locks(key)?.iter().cloned().collect();
         let (key, mode) = (limited, Mode::Shared);
         parts.push(Part { key, mode });
         LockSet::new(parts).map_err(|why| bad(why.to_string()))
     }
 
     /// The locks that the claim names: `key`, one lock for each of its pairs, or several locks.
-    fn named(&mut self, key: Option<Key>) -> Result<LockSet, Problem> {
+    fn named_locks(&mut self, key: Option<Key>) -> Result<LockSet, Problem> {
         match key {
             Some(key) if self.overlap == Some(true) && self.all.is_none() => {
-                let mode = mode_of(self.sharing())?;
+                let mode = resolve_mode(self.sharing())?;
                 let bad = |why: String| Problem::bad_value("overlap", why);
                 let each = key.each_pair().map_err(|why| bad(why.to_string()))?;
                 LockSet::alike(each, mode).map_err(|why| bad(why.to_string()))
             }
-            key => locks_of(key, self.all.take(), self.sharing()),
+            key => build_lock_set(key, self.all.take(), self.sharing()),
         }
     }
 
     /// The claim on these locks.
-    pub(crate) fn acquire(self, locks: LockSet, context: &Context) -> Result<Acquire, Problem> {
-        let life = self.life()?;
+    pub(crate) fn into_acquire(
+        self,
+        locks: LockSet,
+        context: &Context,
+    ) -> Result<Acquire, Problem> {
+        let life = self.lifetime()?;
         let reentrant = self.reentrant.unwrap_or_default();
         let detail = "only a lock of a session can be re-entrant";
         refuse_if(reentrant && life != Lifetime::Session, "reentrant", detail)?;
@@ -63,27 +67,27 @@ impl ClaimParams {
         // For a session people see the name that its client chose.
         let unnamed = || match self.session {
             Some(_) => String::new(),
-            None => context.holder(),
+            None => context.default_holder(),
         };
         Ok(Acquire {
             life,
-            any: any_of::begin(context, &self, &locks)?,
+            any: any_of::first_candidate_index(context, &self, &locks)?,
             parts: locks.with_value(
                 self.claim_value
                     .filter(|it| !it.is_empty())
                     .map(Bytes::from),
             ),
-            wait_ms: self.wait.map_or(0, ParsedDuration::ms),
+            wait_ms: self.wait.map_or(0, ParsedDuration::as_ms),
             holder: Bytes::from(self.holder.unwrap_or_else(unnamed)),
             reentrant,
-            delay_ms: self.lock_delay.map_or(0, ParsedDuration::ms),
+            delay_ms: self.lock_delay.map_or(0, ParsedDuration::as_ms),
             priority: self.priority.unwrap_or_default(),
             tolerates: self.tolerates.unwrap_or_default(),
         })
     }
 
     /// The key and the signature of the claim, if it is signed.
-    pub(crate) fn claimant(&self) -> Result<Option<Box<Bound>>, Problem> {
+    pub(crate) fn signature_binding(&self) -> Result<Option<Box<Bound>>, Problem> {
         match (self.public_key, self.signature) {
             (_, None) => Ok(None),
             (Some(key), signature) => Ok(Some(Box::new(Bound { key, signature }))),
@@ -95,15 +99,15 @@ impl ClaimParams {
     }
 
     /// How long the grant lasts.
-    fn life(&self) -> Result<Lifetime, Problem> {
+    fn lifetime(&self) -> Result<Lifetime, Problem> {
         let lease = |ttl_ms| Ok(Lifetime::Lease { ttl_ms });
         match (self.ttl, self.expires) {
             (None, None) if self.session.is_some() => Ok(Lifetime::Session),
             (None, None) => lease(TTL_MS_DEFAULT),
-            (Some(TtlParam::For(ttl)), None) => lease(ttl.ms()),
+            (Some(TtlParam::For(ttl)), None) => lease(ttl.as_ms()),
             (Some(TtlParam::Connected), None) => lease(connection_lock::TTL_MS),
             (Some(TtlParam::Static), None) => Ok(Lifetime::Static),
-            (Some(TtlParam::Static) | None, Some(span)) => Ok(Lifetime::Fixed { ms: span.ms() }),
+            (Some(TtlParam::Static) | None, Some(span)) => Ok(Lifetime::Fixed { ms: span.as_ms() }),
             (Some(TtlParam::For(_) | TtlParam::Connected), Some(_)) => {
                 let detail = "give a ttl, which can be renewed, or a fixed end, not both";
                 Err(Problem::bad_value("expires", detail))
@@ -113,13 +117,13 @@ impl ClaimParams {
 }
 
 /// The locks that a request names: a single lock, or several with their own modes.
-pub(crate) fn locks_of(
+pub(crate) fn build_lock_set(
     key: Option<Key>,
     all: Option<LockSet>,
     sharing: SharingParams,
 ) -> Result<LockSet, Problem> {
     match (key, all) {
-        (Some(key), None) => Ok(LockSet::one(key, mode_of(sharing)?)),
+        (Some(key), None) => Ok(LockSet::one(key, resolve_mode(sharing)?)),
         (None, Some(_)) if sharing != (None, None, None) => {
             let detail = "give the mode of each lock within `all`";
             Err(Problem::bad_value("mode", detail))

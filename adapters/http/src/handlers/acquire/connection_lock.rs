@@ -5,11 +5,11 @@
 //! lock. If the server dies, the lease expires.
 
 use crate::context::Context;
-use crate::handlers::acquire::wait::{end, last};
+use crate::handlers::acquire::wait::{await_final_answer, claim_result_response};
 use crate::request::cursor::PAGE_DEFAULT;
 use crate::response::problem::{HandlerResult, Problem};
-use crate::response::streamed_body::lasting;
-use crate::state::gateway::release;
+use crate::response::streamed_body::with_streamed_body;
+use crate::state::gateway::release_all_request;
 use bytes::Bytes;
 use std::time::Duration;
 use tenure_core::client::lease_validity;
@@ -27,12 +27,12 @@ use tenure_rt::{clock, select, spawn};
 pub(crate) const TTL_MS: u64 = 10_000;
 const TTL: Duration = Duration::from_millis(TTL_MS);
 /// How long to wait after a renewal was refused temporarily.
-const PAUSE: Duration = Duration::from_millis(250);
+const RETRY_PAUSE: Duration = Duration::from_millis(250);
 /// How long before another client may get the lock its holder is told to stop.
-const LAST_CALL: Duration = Duration::from_secs(2);
+const STOP_MARGIN: Duration = Duration::from_secs(2);
 /// An empty line that is sent from time to time, so that this server notices when the client's
 /// machine is gone.
-const SIGN_OF_LIFE: Bytes = Bytes::from_static(b"\n");
+const HEARTBEAT_LINE: Bytes = Bytes::from_static(b"\n");
 
 /// Takes the lock, waiting for it if necessary, and holds it until the client disconnects.
 pub(crate) async fn acquire(
@@ -42,12 +42,12 @@ pub(crate) async fn acquire(
 ) -> HandlerResult {
     let patience =
         Duration::from_millis(acquire.wait_ms).saturating_add(context.state().wait_margin);
-    let mut call = context.call(RetryIdentity::None, ClientRequest::Acquire(acquire))?;
+    let mut call = context.start_call(RetryIdentity::None, ClientRequest::Acquire(acquire))?;
     let ended = clock::timeout(patience, async {
-        match context.first(&mut call).await? {
+        match context.await_first_answer(&mut call).await? {
             (Answer::Queued { ticket, .. } | Answer::Offered { ticket }, ..) => {
-                let _waits = context.waits();
-                last(&mut call, ticket).await
+                let _waits = context.count_as_waiting();
+                await_final_answer(&mut call, ticket).await
             }
             ended => Ok(ended),
         }
@@ -55,7 +55,7 @@ pub(crate) async fn acquire(
     let ended = ended
         .await
         // The lock may still be granted later. It is released then.
-        .unwrap_or(Err(Problem::failed(&Failure::Unknown)));
+        .unwrap_or(Err(Problem::from_failure(&Failure::Unknown)));
     let ended = ended?;
     let held = match &ended {
         (Answer::Granted(grant), Some((token, _)), _) => {
@@ -64,7 +64,7 @@ pub(crate) async fn acquire(
         _ => None,
     };
     // Nothing can be added to an answer that continues.
-    let grant = end(
+    let grant = claim_result_response(
         context,
         ended,
         None,
@@ -72,13 +72,13 @@ pub(crate) async fn acquire(
     )?;
     let (lines, more) = mpsc::channel(1);
     if let Some(proof) = held {
-        drop(spawn(hold(context.clone(), proof, lines)));
+        drop(spawn(renew_while_connected(context.clone(), proof, lines)));
     }
-    Ok(lasting(grant, more))
+    Ok(with_streamed_body(grant, more))
 }
 
 /// Renews the lock until it is lost, or may soon be, or until its client disconnects.
-async fn hold(context: Context, proof: Proof, lines: mpsc::Sender<Bytes>) {
+async fn renew_while_connected(context: Context, proof: Proof, lines: mpsc::Sender<Bytes>) {
     let context = context.without_arrival();
     // The answer may have been delayed, so only the first renewal shows how long the lock lasts.
     let mut until = clock::now().plus(TTL / 3);
@@ -92,27 +92,27 @@ async fn hold(context: Context, proof: Proof, lines: mpsc::Sender<Bytes>) {
         };
         let renewed = select! { biased;
             () = lines.closed() => break,
-            _ = certificate.ends() => return,
+            _ = certificate.wait_until_invalid() => return,
             () = clock::sleep_until(until) => return,
-            renewed = context.decide(RetryIdentity::None, renew) => renewed,
+            renewed = context.submit_change(RetryIdentity::None, renew) => renewed,
         };
         let pause = match renewed {
             Ok((Answer::Renewed { ttl_ms, .. }, _)) => {
-                until = lease_validity::until(
+                until = lease_validity::valid_until(
                     asked,
-                    Duration::from_millis(ttl_ms).saturating_sub(LAST_CALL),
+                    Duration::from_millis(ttl_ms).saturating_sub(STOP_MARGIN),
                 );
-                drop(lines.try_send(SIGN_OF_LIFE));
+                drop(lines.try_send(HEARTBEAT_LINE));
                 TTL / 3
             }
             Ok(_) => return,
-            Err(_) => PAUSE,
+            Err(_) => RETRY_PAUSE,
         };
         select! { biased;
             () = lines.closed() => break,
-            _ = certificate.ends() => return,
+            _ = certificate.wait_until_invalid() => return,
             () = clock::sleep_until(until) => return,
-            watched = is_over(&context, &proof, &mut since) => if watched.is_err() {
+            watched = wait_for_end_event(&context, &proof, &mut since) => if watched.is_err() {
                 return;
             },
             () = clock::sleep(pause) => {}
@@ -123,13 +123,16 @@ async fn hold(context: Context, proof: Proof, lines: mpsc::Sender<Bytes>) {
     let ending = match proof.key.kind() == KeyKind::Channel {
         // The item may be what killed its worker.
         true => ClientRequest::fail_attempt(proof, None, "the worker's connection ended".into()),
-        false => release(proof),
+        false => release_all_request(proof),
     };
-    context.state().gateway.give_back(context.zone(), ending);
+    context
+        .state()
+        .gateway
+        .release_undelivered(context.zone(), ending);
 }
 
 /// Waits for an event that may have ended the grant. Fails if this server is cut off.
-async fn is_over(
+async fn wait_for_end_event(
     context: &Context,
     proof: &Proof,
     since: &mut Option<EventId>,
@@ -152,7 +155,7 @@ async fn is_over(
         });
         let wait_ms = TTL_MS;
         match context
-            .read(ClientRequest::Watch(Watch { what, wait_ms }))
+            .query_node(ClientRequest::Watch(Watch { what, wait_ms }))
             .await
         {
             Ok(Reply::Events { page, .. }) => {
@@ -161,7 +164,7 @@ async fn is_over(
                     return Ok(());
                 }
             }
-            Err(problem) if problem.is(codes::NO_QUORUM) => return Err(problem),
+            Err(problem) if problem.has_code(codes::NO_QUORUM) => return Err(problem),
             // The next renewal shows it, too.
             Ok(_) | Err(_) => std::future::pending().await,
         }

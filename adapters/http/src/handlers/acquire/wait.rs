@@ -1,6 +1,6 @@
 //! Requests that may wait: claims and conversions.
 
-use crate::context::{AnswerWithToken, Context, decided, refused};
+use crate::context::{AnswerWithToken, Context, answer_to_problem, next_answer_with_token};
 use crate::handlers::lock_bodies;
 use crate::response::problem::{HandlerResult, Problem};
 use crate::state::gateway::Call;
@@ -12,23 +12,26 @@ use tenure_core::protocol::lock_set::Part;
 use tenure_rt::clock;
 
 /// A request that is answered within this time does not count as waiting.
-const AT_ONCE: Duration = Duration::from_secs(1);
+const WAITING_AFTER: Duration = Duration::from_secs(1);
 
 impl Context {
     /// The first answer of the log to a request that may wait. For a short time the client may have
     /// closed its end of the connection and still get the answer. After that the connection must be
     /// open.
-    pub(crate) async fn first(&self, call: &mut Call<'_>) -> Result<AnswerWithToken, Problem> {
-        if let Some(first) = clock::timeout(AT_ONCE, decided(call)).await {
+    pub(crate) async fn await_first_answer(
+        &self,
+        call: &mut Call<'_>,
+    ) -> Result<AnswerWithToken, Problem> {
+        if let Some(first) = clock::timeout(WAITING_AFTER, next_answer_with_token(call)).await {
             return first;
         }
-        let _waits = self.waits();
-        decided(call).await
+        let _waits = self.count_as_waiting();
+        next_answer_with_token(call).await
     }
 
     /// Waits for the end of a claim. If `is_async`, returns its position instead. The queue entry
     /// stays if the client has a key with which it can ask again.
-    pub(crate) async fn wait_for(
+    pub(crate) async fn await_claim(
         &self,
         mut call: Call<'_>,
         first: AnswerWithToken,
@@ -39,41 +42,45 @@ impl Context {
         let (ticket, position, slot) = match first {
             (Answer::Queued { ticket, position }, _, slot) => (ticket, Some(position), slot),
             (Answer::Offered { ticket }, _, slot) => (ticket, None, slot),
-            decided => return end(self, decided, None, warnings),
+            decided => return claim_result_response(self, decided, None, warnings),
         };
         // Without a wait only a retry is in the queue, and its client wants to know the position.
         if is_async || wait_ms == 0 {
-            call.returns();
-            return match decided(&mut call).await? {
+            call.notify_caller_returns();
+            return match next_answer_with_token(&mut call).await? {
                 (
                     Answer::Queued { .. }
                     | Answer::Cancelled { .. }
                     | Answer::Refused(Refusal::NoSuchTicket),
                     ..,
-                ) => Ok(lock_bodies::accepted(ticket, position, is_kept, slot)),
-                ended => end(self, ended, position, warnings),
+                ) => Ok(lock_bodies::ticket_response(
+                    ticket, position, is_kept, slot,
+                )),
+                ended => claim_result_response(self, ended, position, warnings),
             };
         }
-        let _waits = self.waits();
+        let _waits = self.count_as_waiting();
         // The log ends the wait (rule 32). If it does not, return the position.
         let patience = Duration::from_millis(wait_ms).saturating_add(self.state().wait_margin);
-        match clock::timeout(patience, last(&mut call, ticket)).await {
-            Some(ended) => end(self, ended?, position, warnings),
+        match clock::timeout(patience, await_final_answer(&mut call, ticket)).await {
+            Some(ended) => claim_result_response(self, ended?, position, warnings),
             None => {
-                call.returns();
-                Ok(lock_bodies::accepted(ticket, position, is_kept, slot))
+                call.notify_caller_returns();
+                Ok(lock_bodies::ticket_response(
+                    ticket, position, is_kept, slot,
+                ))
             }
         }
     }
 }
 
 /// The answer that ends the wait for `ticket`.
-pub(crate) async fn last(
+pub(crate) async fn await_final_answer(
     call: &mut Call<'_>,
     ticket: TicketId,
 ) -> Result<AnswerWithToken, Problem> {
     loop {
-        match decided(call).await? {
+        match next_answer_with_token(call).await? {
             (Answer::Queued { ticket: same, .. } | Answer::Offered { ticket: same }, ..) => {
                 assert!(same == ticket, "one request has one ticket");
             }
@@ -83,7 +90,7 @@ pub(crate) async fn last(
 }
 
 /// The response to a claim that has ended its wait. `warnings` are for a client that got the lock.
-pub(crate) fn end(
+pub(crate) fn claim_result_response(
     context: &Context,
     (answer, held, slot): AnswerWithToken,
     position: Option<u64>,
@@ -91,22 +98,22 @@ pub(crate) fn end(
 ) -> HandlerResult {
     match (answer, held) {
         (Answer::Granted(grant), Some((token, item))) => {
-            let found = (location(context, &grant), item.as_deref());
-            Ok(lock_bodies::granted(
+            let found = (grant_location(context, &grant), item.as_deref());
+            Ok(lock_bodies::grant_response(
                 (&grant, &token),
                 found,
                 slot,
                 warnings,
             ))
         }
-        (Answer::Refused(refusal), _) => Err(Problem::refused(refusal, position, slot)),
-        (answer, _) => Err(refused(answer, slot)),
+        (Answer::Refused(refusal), _) => Err(Problem::from_refusal(refusal, position, slot)),
+        (answer, _) => Err(answer_to_problem(answer, slot)),
     }
 }
 
 /// The address of a grant whose locks the server has chosen.
-pub(crate) fn location(context: &Context, grant: &Grant) -> Option<String> {
+pub(crate) fn grant_location(context: &Context, grant: &Grant) -> Option<String> {
     let is_plain = |part: &Part| part.key.kind() == KeyKind::Plain;
     let is_named = grant.parts.iter().all(is_plain);
-    (!is_named).then(|| context.address_of(grant.key()))
+    (!is_named).then(|| context.lock_path(grant.key()))
 }

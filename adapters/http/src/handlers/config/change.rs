@@ -1,7 +1,7 @@
 //! Reads and changes the shared configuration.
 
-use crate::context::{Context, refused, unexpected};
-use crate::response::document::{documents, ok, tagged};
+use crate::context::{Context, answer_to_problem, reply_to_problem};
+use crate::response::document::{documents, ok_at_slot, with_etag};
 use crate::response::problem::{HandlerResult, Problem, refuse_if};
 use crate::transport::body::Response;
 use serde::Serialize;
@@ -17,21 +17,25 @@ documents! {
     /// The version that a change has made.
     struct MarkBody of(mark: ConfigVersion) {
         change: u64 = mark.change.get(),
-        hash: String = hash(mark),
+        hash: String = format_config_hash(mark),
     }
 }
 
-pub(crate) fn hash(mark: ConfigVersion) -> String {
+pub(crate) fn format_config_hash(mark: ConfigVersion) -> String {
     format!("{:016x}", mark.hash)
 }
 
 /// A document with the last change as its `ETag`, which the `If-Match` of the next change names.
-pub(crate) fn marked(mark: ConfigVersion, slot: Slot, body: &impl Serialize) -> Response {
-    tagged(ok(slot, body), mark.change.get())
+pub(crate) fn versioned_response(
+    mark: ConfigVersion,
+    slot: Slot,
+    body: &impl Serialize,
+) -> Response {
+    with_etag(ok_at_slot(slot, body), mark.change.get())
 }
 
 /// Refuses a request that also says other things than `field`, since it makes one change.
-pub(crate) fn is_alone(field: &'static str, others: &[bool]) -> Result<(), Problem> {
+pub(crate) fn require_only_field(field: &'static str, others: &[bool]) -> Result<(), Problem> {
     let detail = "change it in a request of its own";
     refuse_if(others.contains(&true), field, detail)
 }
@@ -43,48 +47,48 @@ impl Context {
         &self,
         is_stale: bool,
     ) -> Result<(SharedConfig, Slot, ClusterTime), Problem> {
-        match self.read(Query::Config.ask(is_stale)).await? {
+        match self.query_node(Query::Config.ask(is_stale)).await? {
             Reply::Config {
                 shared,
                 slot,
                 stamp,
                 ..
             } => Ok((shared, slot, stamp)),
-            reply => Err(unexpected(reply)),
+            reply => Err(reply_to_problem(reply)),
         }
     }
 
     /// Makes the change that `change` computes from the current configuration. If another change
     /// comes first, or if `If-Match` names another version, nothing changes. `by` is the name of
     /// the operator.
-    pub(crate) async fn configure(
+    pub(crate) async fn change_and_respond(
         &self,
         by: Option<String>,
         change: impl FnOnce(&SharedConfig) -> Result<Change, Problem>,
     ) -> HandlerResult {
-        let (mark, slot) = self.change(by, change).await?;
-        Ok(marked(mark, slot, &MarkBody::of(mark)))
+        let (mark, slot) = self.change_config(by, change).await?;
+        Ok(versioned_response(mark, slot, &MarkBody::of(mark)))
     }
 
-    /// Like [`Self::configure`], but returns the result instead of a response.
-    pub(crate) async fn change(
+    /// Like [`Self::change_and_respond`], but returns the result instead of a response.
+    pub(crate) async fn change_config(
         &self,
         by: Option<String>,
         change: impl FnOnce(&SharedConfig) -> Result<Change, Problem>,
     ) -> Result<(ConfigVersion, Slot), Problem> {
-        let client = self.keyed()?;
+        let client = self.idempotency_identity()?;
         let expected = self.expected_change()?;
         let (shared, ..) = self.read_config(false).await?;
         let change = change(&shared)?;
         let configure = Configure {
-            expect: expected.unwrap_or(shared.mark().change),
-            by: by.unwrap_or_else(|| self.holder()),
+            expect: expected.unwrap_or(shared.version().change),
+            by: by.unwrap_or_else(|| self.default_holder()),
             change,
         };
         let ask = ClientRequest::Admin(Admin::Configure(configure));
-        match self.decide(client, ask).await? {
+        match self.submit_change(client, ask).await? {
             (Answer::Configured { mark }, slot) => Ok((mark, slot)),
-            (answer, slot) => Err(refused(answer, slot)),
+            (answer, slot) => Err(answer_to_problem(answer, slot)),
         }
     }
 }

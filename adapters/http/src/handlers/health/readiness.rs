@@ -1,7 +1,7 @@
 //! Repeats the check of `/readyz` for observers within this process.
 
 use crate::context::{AppState, Context};
-use crate::handlers::health::readiness;
+use crate::handlers::health::check_readiness;
 use crate::request::head::RequestHead;
 use crate::transport::request_source::Source;
 use http::Request;
@@ -18,16 +18,16 @@ const CHECK_EVERY: Duration = Duration::from_millis(250);
 pub type OnReadiness = Box<dyn Fn(Result<(), String>, Arc<Config>) + Send + Sync>;
 
 /// Checks the readiness until the node stops.
-pub(crate) async fn follow(state: Arc<AppState>, report: OnReadiness) {
+pub(crate) async fn monitor_readiness(state: Arc<AppState>, report: OnReadiness) {
     let mut config = state.config.clone();
     let (parts, ()) = Request::new(()).into_parts();
     let head = RequestHead::new(parts, Source::default(), TraceId::default());
     let context = Context::new(state, head, 0..0);
     let context = context.expect("a request without a path names no lock");
     loop {
-        let ready = readiness(&context).await;
+        let ready = check_readiness(&context).await;
         let ready = ready.map(drop).map_err(|why| why.detail().to_owned());
-        report(ready, config.now());
+        report(ready, config.current());
         select! { biased;
             runs = config.changed() => if !runs {
                 return;

@@ -5,7 +5,9 @@ use super::field_spec::FieldSpec;
 use crate::request::fields::RawField;
 use crate::response::problem::Problem;
 use tenure_core::base::limits::{TTL_MS_MAX, TTL_MS_MIN, WAIT_MS_MAX};
-use tenure_core::base::values::{ParsedDuration, is_longest_wait, is_unbounded, keyword, number};
+use tenure_core::base::values::{
+    ParsedDuration, is_longest_wait, is_unbounded, normalize_keyword, parse_integer,
+};
 
 /// How long a lock lasts.
 #[derive(Clone, Copy)]
@@ -17,17 +19,17 @@ pub(crate) enum TtlParam {
 }
 
 /// The duration for which a name such as `ttl_ms` stands, if the request has it.
-pub(super) fn named_in_ms(name: &str, specs: &[FieldSpec]) -> Option<&'static str> {
+pub(super) fn field_for_ms_alias(name: &str, specs: &[FieldSpec]) -> Option<&'static str> {
     let name = name.strip_suffix("_ms")?;
-    find(name, specs).map(FieldSpec::name)
+    find_duration_spec(name, specs).map(FieldSpec::name)
 }
 
 /// The value of a field such as `ttl_ms`, with its unit.
-pub(super) fn in_ms<'a>(name: &str, value: RawField<'a>) -> Result<RawField<'a>, Problem> {
+pub(super) fn add_ms_unit<'a>(name: &str, value: RawField<'a>) -> Result<RawField<'a>, Problem> {
     if value.is_null() {
         return Ok(value);
     }
-    let ms = value.as_text().and_then(|text| number::<u64>(&text));
+    let ms = value.as_text().and_then(|text| parse_integer::<u64>(&text));
     let wrong = || Problem::bad_value(name.to_owned(), "expected a whole number of milliseconds");
     Ok(RawField::Text(
         format!("{}ms", ms.ok_or_else(wrong)?).into(),
@@ -35,51 +37,55 @@ pub(super) fn in_ms<'a>(name: &str, value: RawField<'a>) -> Result<RawField<'a>,
 }
 
 /// The warning for a duration without a unit.
-pub(super) fn warning(name: &str, value: &RawField<'_>, specs: &[FieldSpec]) -> Option<String> {
-    find(name, specs)?;
+pub(super) fn missing_unit_warning(
+    name: &str,
+    value: &RawField<'_>,
+    specs: &[FieldSpec],
+) -> Option<String> {
+    find_duration_spec(name, specs)?;
     let text = value.as_text()?;
     let ms = ParsedDuration::parse(&text)
         .ok()
         .filter(|span| !span.has_unit())?
-        .ms();
-    let number = tenure_core::base::values::bare(&text);
+        .as_ms();
+    let number = tenure_core::base::values::trim_pasted(&text);
     Some(format!(
         "`{name}` has no unit: it means {ms} ms; write \"{number}s\" for seconds"
     ))
 }
 
-fn find<'a>(name: &str, specs: &'a [FieldSpec]) -> Option<&'a FieldSpec> {
+fn find_duration_spec<'a>(name: &str, specs: &'a [FieldSpec]) -> Option<&'a FieldSpec> {
     let is_it = |spec: &&FieldSpec| spec.is_duration() && spec.name() == name;
     specs.iter().find(is_it)
 }
 
-pub(super) fn lives(text: &str) -> Result<TtlParam, String> {
+pub(super) fn parse_ttl(text: &str) -> Result<TtlParam, String> {
     match ParsedDuration::parse(text) {
-        Ok(ttl) => within(ttl, TTL_MS_MIN, TTL_MS_MAX).map(TtlParam::For),
+        Ok(ttl) => check_range(ttl, TTL_MS_MIN, TTL_MS_MAX).map(TtlParam::For),
         Err(_) if is_unbounded(text) => Ok(TtlParam::Static),
-        Err(_) if keyword(text) == "connection" => Ok(TtlParam::Connected),
+        Err(_) if normalize_keyword(text) == "connection" => Ok(TtlParam::Connected),
         Err(error) => Err(format!(r#"{error}; or "none", or "connection""#)),
     }
 }
 
 /// The timeout of a wait. `forever` and `unlimited` are the longest one.
-pub(super) fn wait(text: &str) -> Result<ParsedDuration, String> {
+pub(super) fn parse_wait(text: &str) -> Result<ParsedDuration, String> {
     match is_longest_wait(text) {
-        true => Ok(ParsedDuration::of_ms(WAIT_MS_MAX)),
-        false => at_most::<WAIT_MS_MAX>(text),
+        true => Ok(ParsedDuration::from_ms(WAIT_MS_MAX)),
+        false => parse_bounded::<WAIT_MS_MAX>(text),
     }
 }
 
-pub(super) fn at_most<const MS_MAX: u64>(text: &str) -> Result<ParsedDuration, String> {
-    within(
+pub(super) fn parse_bounded<const MS_MAX: u64>(text: &str) -> Result<ParsedDuration, String> {
+    check_range(
         ParsedDuration::parse(text).map_err(|why| why.to_string())?,
         0,
         MS_MAX,
     )
 }
 
-fn within(span: ParsedDuration, min: u64, max: u64) -> Result<ParsedDuration, String> {
-    match span.ms() {
+fn check_range(span: ParsedDuration, min: u64, max: u64) -> Result<ParsedDuration, String> {
+    match span.as_ms() {
         ms if ms > max => Err(format!("{ms} ms is above the maximum of {max} ms")),
         ms if ms >= min => Ok(span),
         ms if span.has_unit() => Err(format!("{ms} ms is below the minimum of {min} ms")),

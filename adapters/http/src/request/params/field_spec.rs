@@ -63,7 +63,7 @@ impl FieldSpec {
     }
 
     /// The same field under another name.
-    pub(super) const fn called(self, name: &'static str) -> Self {
+    pub(super) const fn with_name(self, name: &'static str) -> Self {
         Self { name, ..self }
     }
 
@@ -124,7 +124,12 @@ impl FieldSpec {
     }
 
     /// The description of a parameter in the head. `place` says where it is.
-    pub(crate) fn parameter(&self, place: &str, is_needed: bool, is_shown: bool) -> Value {
+    pub(crate) fn to_openapi_parameter(
+        &self,
+        place: &str,
+        is_needed: bool,
+        is_shown: bool,
+    ) -> Value {
         let mut parameter = json!({"name": self.name, "in": place, "schema": self.schema()});
         parameter["description"] = parameter["schema"]["description"].take();
         if let Some(schema) = parameter["schema"].as_object_mut() {
@@ -166,21 +171,21 @@ impl<T> Parameter<T> {
     }
 
     /// Reads a value, which messages call `label`.
-    pub(super) fn read(&self, label: &'static str, value: RawField<'_>) -> Result<T, Problem> {
+    pub(super) fn parse(&self, label: &'static str, value: RawField<'_>) -> Result<T, Problem> {
         match self.read {
             FieldParser::Parsed(parse, expected) => {
-                let parsed = parse(&value.text(label)?);
+                let parsed = parse(&value.require_text(label)?);
                 parsed.ok_or_else(|| Problem::bad_value(label, expected))
             }
             FieldParser::Checked(parse) => {
-                parse(&value.text(label)?).map_err(|why| Problem::bad_value(label, why))
+                parse(&value.require_text(label)?).map_err(|why| Problem::bad_value(label, why))
             }
-            FieldParser::By(read) => read(&self.field.called(label), value),
+            FieldParser::By(read) => read(&self.field.with_name(label), value),
         }
     }
 
     /// Reads a value into its place in a request, which has each field at most once.
-    pub(crate) fn put(
+    pub(crate) fn parse_into(
         &self,
         place: &mut Option<T>,
         label: Option<&'static str>,
@@ -193,8 +198,8 @@ impl<T> Parameter<T> {
             _ => value,
         };
         let name = self.field.name;
-        match place.replace(self.read(label.unwrap_or(name), value)?) {
-            Some(_) => Err(Problem::twice(name)),
+        match place.replace(self.parse(label.unwrap_or(name), value)?) {
+            Some(_) => Err(Problem::duplicate_field(name)),
             None => Ok(()),
         }
     }

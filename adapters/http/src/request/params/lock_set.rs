@@ -1,8 +1,8 @@
 //! Lists of locks in JSON.
 
 use super::field_spec::FieldSpec;
-use super::parsers::{self, mode_of};
-use crate::request::fields::{JsonMembers, RawField, string};
+use super::parsers::{self, resolve_mode};
+use crate::request::fields::{JsonMembers, RawField, string_text};
 use crate::request::keys;
 use crate::response::problem::{Problem, refuse_if};
 use serde_json::value::RawValue;
@@ -13,18 +13,20 @@ use tenure_core::protocol::lock_set::{LockSet, Part};
 const PART: &[&str] = &["lock", "key_values", "mode", "permits", "capacity"];
 
 /// Reads a list such as `[{"lock": "deploy/prod", "mode": "shared"}, {"key_values": {…}}, …]`.
-pub(super) fn many(field: &FieldSpec, value: RawField<'_>) -> Result<LockSet, Problem> {
-    let list = value.json(field.name(), "several locks are a list: send them as JSON")?;
+pub(super) fn parse_lock_list(field: &FieldSpec, value: RawField<'_>) -> Result<LockSet, Problem> {
+    let list = value.require_json(field.name(), "several locks are a list: send them as JSON")?;
     let Ok(all) = serde_json::from_str::<Vec<&RawValue>>(list.get()) else {
         let shape = r#"expected [{"lock": "deploy/prod", "mode": "shared"}, …]"#;
         return Err(Problem::bad_value("all", shape));
     };
-    let parts: Result<Vec<Part>, Problem> =
-        all.into_iter().map(|json| of_one(field, json)).collect();
+    let parts: Result<Vec<Part>, Problem> = all
+        .into_iter()
+        .map(|json| parse_lock_entry(field, json))
+        .collect();
     LockSet::new(parts?).map_err(|why| Problem::bad_value("all", why.to_string()))
 }
 
-fn of_one(field: &FieldSpec, json: &RawValue) -> Result<Part, Problem> {
+fn parse_lock_entry(field: &FieldSpec, json: &RawValue) -> Result<Part, Problem> {
     let Ok(JsonMembers(members)) = serde_json::from_str(json.get()) else {
         let shape = r#"expected {"lock": "deploy/prod"}, or {"key_values": {…}}"#;
         return Err(Problem::bad_value("all", shape));
@@ -36,12 +38,14 @@ fn of_one(field: &FieldSpec, json: &RawValue) -> Result<Part, Problem> {
         if PART.contains(&&*name) && value.is_null() {
             continue;
         }
-        let count = |label| parsers::permits(&field.called(label), RawField::Json(raw));
+        let count = |label| parsers::parse_permits(&field.with_name(label), RawField::Json(raw));
         let is_twice = match &*name {
-            "lock" => key.replace(of_name(raw)?).is_some(),
-            "key_values" => key.replace(keys::of_pairs("key_values", raw)?).is_some(),
+            "lock" => key.replace(parse_lock_name(raw)?).is_some(),
+            "key_values" => key
+                .replace(keys::parse_json_pairs("key_values", raw)?)
+                .is_some(),
             "mode" => mode
-                .replace(parsers::mode(&field.called("all.mode"), value)?)
+                .replace(parsers::parse_mode(&field.with_name("all.mode"), value)?)
                 .is_some(),
             "permits" => permits.replace(count("all.permits")?).is_some(),
             "capacity" => capacity.replace(count("all.capacity")?).is_some(),
@@ -53,12 +57,12 @@ fn of_one(field: &FieldSpec, json: &RawValue) -> Result<Part, Problem> {
     let key = key.ok_or_else(no_lock)?;
     Ok(Part {
         key,
-        mode: mode_of((mode, permits, capacity))?,
+        mode: resolve_mode((mode, permits, capacity))?,
     })
 }
 
-fn of_name(json: &RawValue) -> Result<Key, Problem> {
-    let name = string(json);
+fn parse_lock_name(json: &RawValue) -> Result<Key, Problem> {
+    let name = string_text(json);
     let name = name.ok_or_else(|| Problem::bad_value("all.lock", "expected a string"))?;
     Key::from_text(&name).map_err(|error| Problem::bad_value("all.lock", error.to_string()))
 }

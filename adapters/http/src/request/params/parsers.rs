@@ -11,10 +11,12 @@ use tenure_core::base::limits::{
     IDENTIFIER_BYTES_MAX, ITEM_BYTES_MAX, PERMITS_MAX, REASON_BYTES_MAX,
 };
 use tenure_core::base::token::PublicKey;
-use tenure_core::base::values::{Address, bare, is_unbounded, keyword, number};
+use tenure_core::base::values::{
+    Address, is_unbounded, normalize_keyword, parse_integer, trim_pasted,
+};
 use tenure_core::config::Role;
 use tenure_core::protocol::command::Mode;
-use tenure_core::protocol::key::{Key, locks_doubt};
+use tenure_core::protocol::key::{Key, lint_pattern};
 use tenure_core::protocol::tags::Tags;
 use tenure_core::query::{ChannelOrder, Group, ItemState, Selector, including_reserved};
 
@@ -22,39 +24,41 @@ use tenure_core::query::{ChannelOrder, Group, ItemState, Selector, including_res
 pub(crate) const ROLES: &str = "expected voter, quorum-only or observer";
 
 /// Pairs in JSON, or their text.
-pub(super) fn pair_list(field: &FieldSpec, value: RawField<'_>) -> Result<Key, Problem> {
+pub(super) fn parse_pairs(field: &FieldSpec, value: RawField<'_>) -> Result<Key, Problem> {
     let name = field.name();
-    if let Some(json) = value.structured() {
-        return keys::of_pairs(name, json);
+    if let Some(json) = value.as_structured() {
+        return keys::parse_json_pairs(name, json);
     }
     let wrong = |why| Problem::bad_value(name, format!("{why}. Example: repo=web,user=ann"));
-    Key::from_pair_list(&value.text(name)?).map_err(wrong)
+    Key::from_pair_list(&value.require_text(name)?).map_err(wrong)
 }
 
 /// The pairs of a claim for limits.
-pub(super) fn limited(field: &FieldSpec, value: RawField<'_>) -> Result<Key, Problem> {
-    let checked = value.structured().and_then(willow_json::checked_pairs);
-    pair_list(field, checked.map_or(value, RawField::Json))
+pub(super) fn parse_limit_pairs(field: &FieldSpec, value: RawField<'_>) -> Result<Key, Problem> {
+    let checked = value
+        .as_structured()
+        .and_then(willow_json::rule_check_pairs);
+    parse_pairs(field, checked.map_or(value, RawField::Json))
 }
 
-pub(super) fn group(field: &FieldSpec, value: RawField<'_>) -> Result<Group, Problem> {
+pub(super) fn parse_group(field: &FieldSpec, value: RawField<'_>) -> Result<Group, Problem> {
     let name = field.name();
-    if let Some(json) = value.structured() {
-        return keys::of_group(name, json);
+    if let Some(json) = value.as_structured() {
+        return keys::parse_json_group(name, json);
     }
     let wrong = |why| Problem::bad_value(name, format!("{why}. Example: user,kind=build"));
-    Group::from_text(&value.text(name)?).map_err(wrong)
+    Group::from_text(&value.require_text(name)?).map_err(wrong)
 }
 
 /// The maximum of a limit, or nothing for `none`.
-pub(super) fn maximum(text: &str) -> Result<Option<u32>, String> {
-    let max = bound(text).filter(|max| *max <= Some(PERMITS_MAX));
+pub(super) fn parse_maximum(text: &str) -> Result<Option<u32>, String> {
+    let max = parse_number_or_none(text).filter(|max| *max <= Some(PERMITS_MAX));
     max.ok_or_else(|| format!("expected a number from 0 to {PERMITS_MAX}, or none"))
 }
 
 /// The data of an item in hex digits, which may be in several lines.
-pub(super) fn hex(text: &str) -> Result<Vec<u8>, String> {
-    let digits: String = bare(text).split_whitespace().collect();
+pub(super) fn parse_hex(text: &str) -> Result<Vec<u8>, String> {
+    let digits: String = trim_pasted(text).split_whitespace().collect();
     match keys::from_hex(&digits).ok_or("expected two hex digits for each byte")? {
         bytes if bytes.len() <= ITEM_BYTES_MAX => Ok(bytes),
         bytes => Err(format!(
@@ -64,66 +68,78 @@ pub(super) fn hex(text: &str) -> Result<Vec<u8>, String> {
     }
 }
 
-pub(super) fn order(text: &str) -> Option<ChannelOrder> {
-    ChannelOrder::named(&keyword(text))
+pub(super) fn parse_channel_order(text: &str) -> Option<ChannelOrder> {
+    ChannelOrder::named(&normalize_keyword(text))
 }
 
-pub(super) fn item_state(text: &str) -> Option<ItemState> {
-    let is_it = |state: &ItemState| bare(text).eq_ignore_ascii_case(state.name());
+pub(super) fn parse_item_state(text: &str) -> Option<ItemState> {
+    let is_it = |state: &ItemState| trim_pasted(text).eq_ignore_ascii_case(state.name());
     ItemState::ALL.into_iter().find(is_it)
 }
 
 /// Whether an item is retried at the back of its channel.
-pub(super) fn is_back(text: &str) -> Option<bool> {
-    let is = |word| bare(text).eq_ignore_ascii_case(word);
+pub(super) fn parse_retry_at_back(text: &str) -> Option<bool> {
+    let is = |word| trim_pasted(text).eq_ignore_ascii_case(word);
     (is("back") || is("front")).then(|| is("back"))
 }
 
 /// Any text. The node checks it.
-pub(super) fn plain(field: &FieldSpec, value: RawField<'_>) -> Result<String, Problem> {
-    Ok(value.text(field.name())?.into_owned())
+pub(super) fn parse_any_text(field: &FieldSpec, value: RawField<'_>) -> Result<String, Problem> {
+    Ok(value.require_text(field.name())?.into_owned())
 }
 
 /// A text such as a location, without its quotes.
-pub(super) fn word(field: &FieldSpec, value: RawField<'_>) -> Result<String, Problem> {
-    Ok(bare(&value.text(field.name())?).to_owned())
+pub(super) fn parse_unquoted_text(
+    field: &FieldSpec,
+    value: RawField<'_>,
+) -> Result<String, Problem> {
+    Ok(trim_pasted(&value.require_text(field.name())?).to_owned())
 }
 
 /// Text of a limited size.
-pub(super) fn text(field: &FieldSpec, value: RawField<'_>) -> Result<String, Problem> {
-    let text = value.text(field.name())?.into_owned();
-    at_most(field.bytes_max(), field, text)
+pub(super) fn parse_bounded_text(
+    field: &FieldSpec,
+    value: RawField<'_>,
+) -> Result<String, Problem> {
+    let text = value.require_text(field.name())?.into_owned();
+    check_length(field.bytes_max(), field, text)
 }
 
 /// Why an attempt failed. A long text is shortened, because a refusal would leave the item taken.
-pub(super) fn failure_reason(field: &FieldSpec, value: RawField<'_>) -> Result<String, Problem> {
-    let mut reason = plain(field, value)?;
+pub(super) fn parse_failure_reason(
+    field: &FieldSpec,
+    value: RawField<'_>,
+) -> Result<String, Problem> {
+    let mut reason = parse_any_text(field, value)?;
     reason.truncate(reason.floor_char_boundary(REASON_BYTES_MAX));
     Ok(reason)
 }
 
 /// The exit status of a command. Python reports a signal as a negative number, and Windows a crash
 /// as an unsigned one of 32 bits.
-pub(super) fn exit_status(text: &str) -> Option<i32> {
-    number(text).or_else(|| number(text).map(u32::cast_signed))
+pub(super) fn parse_exit_status(text: &str) -> Option<i32> {
+    parse_integer(text).or_else(|| parse_integer(text).map(u32::cast_signed))
 }
 
 /// The identifier of a session: any text, or typed pairs in JSON.
-pub(super) fn identifier(field: &FieldSpec, value: RawField<'_>) -> Result<String, Problem> {
-    let text = match value.structured() {
-        Some(json) => keys::of_pairs(field.name(), json)?.to_string(),
-        None => value.text(field.name())?.into_owned(),
+pub(super) fn parse_session_name(
+    field: &FieldSpec,
+    value: RawField<'_>,
+) -> Result<String, Problem> {
+    let text = match value.as_structured() {
+        Some(json) => keys::parse_json_pairs(field.name(), json)?.to_string(),
+        None => value.require_text(field.name())?.into_owned(),
     };
-    at_most(IDENTIFIER_BYTES_MAX, field, text)
+    check_length(IDENTIFIER_BYTES_MAX, field, text)
 }
 
 /// The data of an item. A JSON object or list stands for its text.
-pub(super) fn data(field: &FieldSpec, value: RawField<'_>) -> Result<String, Problem> {
-    let json = value.structured().map(|json| json.get().into());
-    text(field, json.map_or(value, RawField::Text))
+pub(super) fn parse_item_data(field: &FieldSpec, value: RawField<'_>) -> Result<String, Problem> {
+    let json = value.as_structured().map(|json| json.get().into());
+    parse_bounded_text(field, json.map_or(value, RawField::Text))
 }
 
-fn at_most(bytes_max: usize, field: &FieldSpec, text: String) -> Result<String, Problem> {
+fn check_length(bytes_max: usize, field: &FieldSpec, text: String) -> Result<String, Problem> {
     if text.len() > bytes_max {
         let detail = format!("it has {} bytes; the maximum is {bytes_max}", text.len());
         return Err(Problem::bad_value(field.name(), detail));
@@ -132,29 +148,32 @@ fn at_most(bytes_max: usize, field: &FieldSpec, text: String) -> Result<String, 
 }
 
 /// A number within the limits of its field.
-pub(super) fn count<T: TryFrom<u64>>(field: &FieldSpec, value: RawField<'_>) -> Result<T, Problem> {
-    count_in(field.range(), field, value)
+pub(super) fn parse_count<T: TryFrom<u64>>(
+    field: &FieldSpec,
+    value: RawField<'_>,
+) -> Result<T, Problem> {
+    parse_count_in_range(field.range(), field, value)
 }
 
-pub(super) fn permits(field: &FieldSpec, value: RawField<'_>) -> Result<u32, Problem> {
-    count_in((1, PERMITS_MAX.into()), field, value)
+pub(super) fn parse_permits(field: &FieldSpec, value: RawField<'_>) -> Result<u32, Problem> {
+    parse_count_in_range((1, PERMITS_MAX.into()), field, value)
 }
 
-fn count_in<T: TryFrom<u64>>(
+fn parse_count_in_range<T: TryFrom<u64>>(
     (min, max): (u64, u64),
     field: &FieldSpec,
     value: RawField<'_>,
 ) -> Result<T, Problem> {
-    let count = number::<u64>(&value.text(field.name())?);
+    let count = parse_integer::<u64>(&value.require_text(field.name())?);
     let count = count.filter(|count| (min..=max).contains(count));
     let count = count.and_then(|count| T::try_from(count).ok());
     let detail = || format!("expected a number from {min} to {max}");
     count.ok_or_else(|| Problem::bad_value(field.name(), detail()))
 }
 
-pub(super) fn mode(field: &FieldSpec, value: RawField<'_>) -> Result<Mode, Problem> {
+pub(super) fn parse_mode(field: &FieldSpec, value: RawField<'_>) -> Result<Mode, Problem> {
     let detail = r#"expected "exclusive", "shared", "nl", "cr", "cw", "pr", "pw" or "ex""#;
-    let mode = Mode::named(&value.text(field.name())?);
+    let mode = Mode::named(&value.require_text(field.name())?);
     mode.ok_or_else(|| Problem::bad_value(field.name(), detail))
 }
 
@@ -167,8 +186,8 @@ pub(crate) enum AnyOfStrategy {
 }
 
 impl AnyOfStrategy {
-    pub(super) fn named(name: &str) -> Option<Self> {
-        match &*keyword(name) {
+    pub(super) fn parse(name: &str) -> Option<Self> {
+        match &*normalize_keyword(name) {
             "first" => Some(Self::First),
             "random" => Some(Self::Random),
             "round-robin" => Some(Self::RoundRobin),
@@ -177,8 +196,8 @@ impl AnyOfStrategy {
     }
 }
 
-pub(super) fn role(name: &str) -> Option<Role> {
-    match &*keyword(name) {
+pub(super) fn parse_role(name: &str) -> Option<Role> {
+    match &*normalize_keyword(name) {
         "voter" => Some(Role::Voter),
         "quorum-only" => Some(Role::QuorumOnly),
         "observer" => Some(Role::Observer),
@@ -187,43 +206,46 @@ pub(super) fn role(name: &str) -> Option<Role> {
 }
 
 /// A number, or nothing for `none`.
-pub(super) fn bound<T: FromStr>(text: &str) -> Option<Option<T>> {
+pub(super) fn parse_number_or_none<T: FromStr>(text: &str) -> Option<Option<T>> {
     match is_unbounded(text) {
         true => Some(None),
-        false => number(text).map(Some),
+        false => parse_integer(text).map(Some),
     }
 }
 
-pub(super) fn seq(text: &str) -> Option<RequestSeq> {
-    RequestSeq::try_from(number::<u64>(text)?).ok()
+pub(super) fn parse_request_seq(text: &str) -> Option<RequestSeq> {
+    RequestSeq::try_from(parse_integer::<u64>(text)?).ok()
 }
 
-pub(super) fn public_key(text: &str) -> Option<PublicKey> {
-    PublicKey::parse(bare(text)).filter(PublicKey::is_sound)
+pub(super) fn parse_public_key(text: &str) -> Option<PublicKey> {
+    PublicKey::parse(trim_pasted(text)).filter(PublicKey::is_sound)
 }
 
-pub(super) fn node(text: &str) -> Option<NodeId> {
-    number(text).map(NodeId::new)
+pub(super) fn parse_node_id(text: &str) -> Option<NodeId> {
+    parse_integer(text).map(NodeId::new)
 }
 
-pub(super) fn member(field: &FieldSpec, value: RawField<'_>) -> Result<NodeId, Problem> {
-    node(&value.text(field.name())?).ok_or_else(Problem::no_such_member)
+pub(super) fn parse_member(field: &FieldSpec, value: RawField<'_>) -> Result<NodeId, Problem> {
+    parse_node_id(&value.require_text(field.name())?).ok_or_else(Problem::no_such_member)
 }
 
 /// Labels or taints.
-pub(super) fn tags(field: &FieldSpec, value: RawField<'_>) -> Result<Tags, Problem> {
+pub(super) fn parse_tags(field: &FieldSpec, value: RawField<'_>) -> Result<Tags, Problem> {
     let tags = Tags::from_text(&pairs_as_text(field, value)?);
     tags.map_err(|why| Problem::bad_value(field.name(), format!("{why}. Example: team=db")))
 }
 
-pub(super) fn selector(field: &FieldSpec, value: RawField<'_>) -> Result<Selector, Problem> {
+pub(super) fn parse_selector(field: &FieldSpec, value: RawField<'_>) -> Result<Selector, Problem> {
     let selector = Selector::parse(&pairs_as_text(field, value)?);
     selector.map_err(|why| Problem::bad_value(field.name(), why.to_string()))
 }
 
 /// The selector of a list with the fields `selector` and `reserved`. Released programs expect no
 /// locks of limits and work queues, so a request has to ask for them.
-pub(crate) fn selection(selector: Option<&Selector>, reserved: Option<bool>) -> Option<Selector> {
+pub(crate) fn effective_selector(
+    selector: Option<&Selector>,
+    reserved: Option<bool>,
+) -> Option<Selector> {
     match reserved {
         Some(true) => including_reserved(selector),
         Some(false) | None => selector.cloned(),
@@ -233,10 +255,12 @@ pub(crate) fn selection(selector: Option<&Selector>, reserved: Option<bool>) -> 
 /// A text, or the text form of pairs in JSON.
 fn pairs_as_text<'a>(field: &FieldSpec, value: RawField<'a>) -> Result<Cow<'a, str>, Problem> {
     let is_empty = |JsonMembers(members)| members.is_empty();
-    match value.structured() {
+    match value.as_structured() {
         Some(json) if serde_json::from_str(json.get()).is_ok_and(is_empty) => Ok("{}".into()),
-        Some(json) => Ok(keys::of_pairs(field.name(), json)?.to_string().into()),
-        None => value.text(field.name()),
+        Some(json) => Ok(keys::parse_json_pairs(field.name(), json)?
+            .to_string()
+            .into()),
+        None => value.require_text(field.name()),
     }
 }
 
@@ -244,10 +268,10 @@ fn pairs_as_text<'a>(field: &FieldSpec, value: RawField<'a>) -> Result<Cow<'a, s
 pub(super) fn right_warning(name: &str, value: &RawField<'_>) -> Option<String> {
     let right = (name == "right").then(|| value.as_text())??;
     let (_, locks) = right.trim().split_once(' ')?;
-    locks_doubt(locks.trim()).map(String::from)
+    lint_pattern(locks.trim()).map(String::from)
 }
 
-pub(super) fn address(text: &str) -> Result<String, String> {
+pub(super) fn parse_address(text: &str) -> Result<String, String> {
     let address = Address::parse(text).map(String::from);
     address.map_err(|error| format!("{error}: expected HOST:PORT, such as 127.0.0.1:7600"))
 }
@@ -256,7 +280,7 @@ pub(super) fn address(text: &str) -> Result<String, String> {
 pub(crate) type SharingParams = (Option<Mode>, Option<u32>, Option<u32>);
 
 /// The mode of a lock. The default is exclusive.
-pub(crate) fn mode_of(sharing: SharingParams) -> Result<Mode, Problem> {
+pub(crate) fn resolve_mode(sharing: SharingParams) -> Result<Mode, Problem> {
     match sharing {
         (mode, None, None) => Ok(mode.unwrap_or(Mode::Exclusive)),
         (None, Some(n), Some(capacity)) if n <= capacity => Ok(Mode::Permits { n, capacity }),

@@ -6,16 +6,20 @@ use std::pin::{Pin, pin};
 use std::task::Poll;
 
 /// Asks for an answer whose first and later versions have these sizes.
-async fn ask(limit: &ResponseMemoryLimit, zone: u32, sizes: [usize; 2]) -> HandlerResult {
+async fn request_answer(
+    limit: &ResponseMemoryLimit,
+    zone: u32,
+    sizes: [usize; 2],
+) -> HandlerResult {
     let build = |is_repeated| {
         let body = Body::from(vec![0_u8; sizes[usize::from(is_repeated)]]);
         ready(Ok(Response::new(body)))
     };
-    limit.admit(ZoneId::new(zone), build).await
+    limit.build_within_limit(ZoneId::new(zone), build).await
 }
 
 /// The answer, if it need not wait.
-async fn at_once(mut asked: Pin<&mut impl Future<Output = HandlerResult>>) -> Option<Response> {
+async fn poll_once(mut asked: Pin<&mut impl Future<Output = HandlerResult>>) -> Option<Response> {
     match poll_fn(|context| Poll::Ready(asked.as_mut().poll(context))).await {
         Poll::Ready(answer) => Some(answer.expect("it is not refused")),
         Poll::Pending => None,
@@ -26,17 +30,17 @@ async fn at_once(mut asked: Pin<&mut impl Future<Output = HandlerResult>>) -> Op
 fn unread_answers_fill_their_zone_first_and_never_hold_up_small_ones() {
     let ran = tenure_rt::block_on(async {
         let limit = ResponseMemoryLimit::new();
-        let get = async |zone, size| at_once(pin!(ask(&limit, zone, [size; 2]))).await;
+        let get = async |zone, size| poll_once(pin!(request_answer(&limit, zone, [size; 2]))).await;
         let mut unread = Vec::new();
         for zone in 0..4 {
             unread.push(get(zone, ZONE_BYTES_MAX).await.expect("it has room"));
             assert!(get(zone, SMALL_BYTES_MAX + 1).await.is_none());
             assert!(get(zone, SMALL_BYTES_MAX).await.is_some());
         }
-        let mut further = pin!(ask(&limit, 4, [2 * ZONE_BYTES_MAX; 2]));
-        assert!(at_once(further.as_mut()).await.is_none());
+        let mut further = pin!(request_answer(&limit, 4, [2 * ZONE_BYTES_MAX; 2]));
+        assert!(poll_once(further.as_mut()).await.is_none());
         unread.pop();
-        assert!(at_once(further).await.is_some());
+        assert!(poll_once(further).await.is_some());
     });
     ran.expect("there is a runtime");
 }
@@ -45,14 +49,14 @@ fn unread_answers_fill_their_zone_first_and_never_hold_up_small_ones() {
 fn an_answer_that_has_outgrown_its_room_waits_again() {
     let ran = tenure_rt::block_on(async {
         let (limit, half) = (ResponseMemoryLimit::new(), ZONE_BYTES_MAX / 2);
-        let first = ask(&limit, 0, [half; 2]).await;
-        let second = ask(&limit, 0, [half; 2]).await;
-        let mut grows = pin!(ask(&limit, 0, [half / 2, half + 1]));
-        assert!(at_once(grows.as_mut()).await.is_none());
+        let first = request_answer(&limit, 0, [half; 2]).await;
+        let second = request_answer(&limit, 0, [half; 2]).await;
+        let mut grows = pin!(request_answer(&limit, 0, [half / 2, half + 1]));
+        assert!(poll_once(grows.as_mut()).await.is_none());
         drop(first);
-        assert!(at_once(grows.as_mut()).await.is_none());
+        assert!(poll_once(grows.as_mut()).await.is_none());
         drop(second);
-        assert!(at_once(grows).await.is_some());
+        assert!(poll_once(grows).await.is_some());
     });
     ran.expect("there is a runtime");
 }

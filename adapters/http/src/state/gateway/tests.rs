@@ -44,7 +44,7 @@ fn only_a_call_without_a_first_reply_becomes_overdue() {
         );
     }
     let replies = vec![(6, Box::new(Reply::Resumed))];
-    calls.hand_out(&mut Mailbox {
+    calls.deliver_replies(&mut Mailbox {
         replies,
         ..Mailbox::default()
     });
@@ -52,11 +52,14 @@ fn only_a_call_without_a_first_reply_becomes_overdue() {
         let all = calls.waiting.iter().filter(|(_, slot)| slot.is_overdue);
         all.map(|(number, _)| number).collect::<Vec<_>>()
     };
-    assert_eq!((calls.time_out(at(9)), overdue(&calls)), (at(10), vec![]));
     assert_eq!(
-        (calls.time_out(at(12)), overdue(&calls)),
+        (calls.wake_overdue(at(9)), overdue(&calls)),
+        (at(10), vec![])
+    );
+    assert_eq!(
+        (calls.wake_overdue(at(12)), overdue(&calls)),
         (at(13), vec![2, 8])
     );
-    assert_eq!(calls.time_out(at(14)), at(14).plus(REPLY_TIMEOUT));
+    assert_eq!(calls.wake_overdue(at(14)), at(14).plus(REPLY_TIMEOUT));
     assert_eq!(overdue(&calls), [2, 8, 10]);
 }

@@ -93,7 +93,7 @@ pub(super) fn end_all(large: &mut LargeState) {
     let before = rig.machine().locks_len();
     let cause = cause();
     let kill = request_as("ops", ClientRequest::Kill(Kill { session, cause }));
-    rig.ask(vec![kill; CROWD]);
+    rig.request_all(vec![kill; CROWD]);
     rig.check("kill a large session with limited rights", Sliced, CROWD);
     assert_eq!(rig.machine().locks_len(), before - super::LOCKS / 10);
     let (name, access) = ("default".into(), Access::Frozen);
@@ -178,20 +178,20 @@ impl Sender<'_> {
     /// The requests, whose command counts as sent.
     fn requests(&mut self, ask: impl Fn(usize) -> ClientRequest) -> Vec<Request> {
         let (mut bytes, id) = (BytesMut::new(), RequestId::new(1));
-        ClientConnection::default().ask(id, &RetryIdentity::None, &ask(0), &mut bytes);
+        ClientConnection::default().write_request(id, &RetryIdentity::None, &ask(0), &mut bytes);
         let number = bytes.last_chunk().expect("a request ends with its command");
         self.sent.insert(u16::from_be_bytes(*number));
         (0..self.count).map(ask).map(request).collect()
     }
 
     /// Sends requests that concern a few records each, and must succeed.
-    fn ask(&mut self, name: &str, ask: impl Fn(usize) -> ClientRequest) -> Vec<Reply> {
+    fn request(&mut self, name: &str, ask: impl Fn(usize) -> ClientRequest) -> Vec<Reply> {
         let requests = self.requests(ask);
-        self.ask_by(name, requests)
+        self.request_all(name, requests)
     }
 
-    fn ask_by(&mut self, name: &str, requests: Vec<Request>) -> Vec<Reply> {
-        let replies = self.large.rig.ask(requests);
+    fn request_all(&mut self, name: &str, requests: Vec<Request>) -> Vec<Reply> {
+        let replies = self.large.rig.request_all(requests);
         let failed = replies.iter().find(|reply| has_failed(reply));
         assert_eq!(failed, None, "{name}");
         self.large.rig.check(name, Point, self.count);
@@ -202,10 +202,10 @@ impl Sender<'_> {
     fn search(&mut self, name: &str, cost: Cost, ask: impl Fn(usize) -> ClientRequest) {
         let requests = self.requests(ask);
         if self.count == 1 {
-            let replies = self.large.rig.ask(requests);
+            let replies = self.large.rig.request_all(requests);
             assert!(!has_failed(&replies[0]), "{name}: {replies:?}");
         } else {
-            self.large.rig.send_briefly(requests);
+            self.large.rig.send_and_abandon(requests);
         }
         self.large.rig.check(name, cost, self.count);
     }
@@ -220,7 +220,7 @@ impl Sender<'_> {
 
     fn acquire(&mut self, prefix: &str, mode: Mode) -> Vec<Proof> {
         let count = self.count;
-        let replies = self.ask("acquire", |n| {
+        let replies = self.request("acquire", |n| {
             claim(&format!("{prefix}/{count}/{n}"), mode, 0)
         });
         replies.iter().map(proof).collect()
@@ -229,43 +229,43 @@ impl Sender<'_> {
     fn grants(&mut self) {
         let held = self.acquire("new", Mode::Exclusive);
         let (key, fence) = (|n: usize| held[n].key.clone(), |n: usize| held[n].fence);
-        self.ask("renew", |n| ClientRequest::Renew {
+        self.request("renew", |n| ClientRequest::Renew {
             proof: held[n].clone(),
             ttl_ms: None,
         });
-        self.ask("verify", |n| {
+        self.request("verify", |n| {
             ClientRequest::Read(Query::Verify(Verify::fence(key(n), fence(n))))
         });
-        self.ask("write", |n| taint(key(n)));
-        self.ask("pass", |n| ClientRequest::Pass {
+        self.request("write", |n| taint(key(n)));
+        self.request("pass", |n| ClientRequest::Pass {
             key: key(n),
             fence: Some(fence(n)),
         });
         let shared = |n| LockSet::one(key(n), Mode::Shared);
-        self.ask("convert", |n| {
+        self.request("convert", |n| {
             ClientRequest::Convert(held[n].clone().convert(shared(n), 0))
         });
-        self.ask("release", |n| ClientRequest::release(held[n].clone()));
+        self.request("release", |n| ClientRequest::release(held[n].clone()));
         let held = self.acquire("permits", Mode::Permits { n: 1, capacity: 2 });
-        self.ask("resize", |n| ClientRequest::Resize {
+        self.request("resize", |n| ClientRequest::Resize {
             key: held[n].key.clone(),
             capacity: 3,
         });
-        self.ask("revoke", |n| force(&held[n], Some(LONG_MS)));
-        self.ask("force", |n| force(&held[n], None));
+        self.request("revoke", |n| force(&held[n], Some(LONG_MS)));
+        self.request("force", |n| force(&held[n], None));
         let count = self.count;
         let keyed = |n: usize| Request {
             client: RetryIdentity::Key(RequestId::new((count + n) as u128)),
             ..request(claim(&format!("keyed/{count}/{n}"), Mode::Exclusive, 0))
         };
-        self.ask_by("acquire with a key", (0..count).map(keyed).collect());
+        self.request_all("acquire with a key", (0..count).map(keyed).collect());
     }
 
     fn waiters(&mut self) {
         let waits = |_| claim("busy", Mode::Exclusive, LONG_MS);
-        self.ask("explain a wait", |n| explain(waits(n)));
-        let queued = self.ask("wait in a long queue", waits);
-        self.ask("cancel", |n| ClientRequest::Cancel {
+        self.request("explain a wait", |n| explain(waits(n)));
+        let queued = self.request("wait in a long queue", waits);
+        self.request("cancel", |n| ClientRequest::Cancel {
             ticket: ticket(&queued[n]),
         });
         let tags = self.open("wait in a long queue", Point, waits);
@@ -276,8 +276,8 @@ impl Sender<'_> {
         let held = self.acquire("given", Mode::Exclusive);
         let waits =
             |n: usize| claim_of(LockSet::one(held[n].key.clone(), Mode::Exclusive), LONG_MS);
-        let queued = self.ask("wait", waits);
-        self.ask("transfer", |n| ClientRequest::Transfer {
+        let queued = self.request("wait", waits);
+        self.request("transfer", |n| ClientRequest::Transfer {
             proof: held[n].clone(),
             to: ticket(&queued[n]),
         });
@@ -285,43 +285,43 @@ impl Sender<'_> {
 
     fn sessions(&mut self) {
         let (id, secret) = self.large.session;
-        self.ask("resume", |_| ClientRequest::Resume {
+        self.request("resume", |_| ClientRequest::Resume {
             session: id,
             secret,
         });
-        self.ask("keep a large session alive", |_| ClientRequest::KeepAlive {
+        self.request("keep a large session alive", |_| ClientRequest::KeepAlive {
             session: id,
         });
         let as_user = vec![keep_alive_as_user(id); self.count];
-        self.ask_by("keep a large session alive with limited rights", as_user);
+        self.request_all("keep a large session alive with limited rights", as_user);
         for after in [0, u64::MAX >> 2].map(Fence::new) {
             let query = Query::SessionContents { session: id, after };
             self.search("the locks of a session", Sliced, |_| {
                 ClientRequest::Read(query.clone())
             });
         }
-        let opened = self.ask("open a session", |n| open_session(format!("new-{n}")));
-        self.ask("close a session", |n| ClientRequest::CloseSession {
+        let opened = self.request("open a session", |n| open_session(format!("new-{n}")));
+        self.request("close a session", |n| ClientRequest::CloseSession {
             session: session(&opened[n]).0,
         });
-        let opened = self.ask("open a session", |n| open_session(format!("new-{n}")));
+        let opened = self.request("open a session", |n| open_session(format!("new-{n}")));
         let kill = |n: usize| Kill {
             session: session(&opened[n]).0,
             cause: cause(),
         };
-        self.ask("kill a session", |n| ClientRequest::Kill(kill(n)));
+        self.request("kill a session", |n| ClientRequest::Kill(kill(n)));
     }
 
     fn limits(&mut self) {
         let count = self.count;
-        let held = self.ask("take a permit", |n| {
+        let held = self.request("take a permit", |n| {
             limited(&format!("tenant={}u32", count + n), 0)
         });
-        self.ask("release a permit", |n| {
+        self.request("release a permit", |n| {
             ClientRequest::release(proof(&held[n]))
         });
-        let queued = self.ask("wait behind a limit", |_| limited("tenant=1u8", LONG_MS));
-        self.ask("cancel behind a limit", |n| ClientRequest::Cancel {
+        let queued = self.request("wait behind a limit", |_| limited("tenant=1u8", LONG_MS));
+        self.request("cancel behind a limit", |n| ClientRequest::Cancel {
             ticket: ticket(&queued[n]),
         });
         let set = |name: &str, n| set_limit(format!("{name}{n}"), &format!("x={n}u32"));
@@ -338,35 +338,35 @@ impl Sender<'_> {
             let parts = LockSet::next_item("small", None, ChannelOrder::Oldest);
             claim_of(parts.expect("it is a queue"), 0)
         };
-        let pushed = self.ask("push", |n| push("small", &format!("n={n}u32")));
+        let pushed = self.request("push", |n| push("small", &format!("n={n}u32")));
         let item_of = |reply: &Reply| match answer(reply) {
             Answer::Pushed { item, .. } => *item,
             other => panic!("no item: {other:?}"),
         };
-        let taken = self.ask("take", take);
-        self.ask("fail", |n| ClientRequest::FailAttempt {
+        let taken = self.request("take", take);
+        self.request("fail", |n| ClientRequest::FailAttempt {
             proof: proof(&taken[n]),
         });
-        self.ask("retry", |n| ClientRequest::RetryItem {
+        self.request("retry", |n| ClientRequest::RetryItem {
             queue: queue.clone(),
             item: item_of(&pushed[n]),
         });
-        self.ask("drop", |n| ClientRequest::DropItem {
+        self.request("drop", |n| ClientRequest::DropItem {
             queue: queue.clone(),
             item: item_of(&pushed[n]),
         });
-        let pushed = self.ask("push", |n| push("small", &format!("n={n}u32")));
-        let taken = self.ask("take", take);
-        self.ask("fail", |n| ClientRequest::FailAttempt {
+        let pushed = self.request("push", |n| push("small", &format!("n={n}u32")));
+        let taken = self.request("take", take);
+        self.request("fail", |n| ClientRequest::FailAttempt {
             proof: proof(&taken[n]),
         });
-        self.ask("drop failed", |n| ClientRequest::DropFailedItem {
+        self.request("drop failed", |n| ClientRequest::DropFailedItem {
             queue: queue.clone(),
             item: item_of(&pushed[n]),
         });
-        self.ask("push", |n| push("small", &format!("n={n}u32")));
-        let taken = self.ask("take", take);
-        self.ask("done", |n| ClientRequest::Complete {
+        self.request("push", |n| push("small", &format!("n={n}u32")));
+        let taken = self.request("take", take);
+        self.request("done", |n| ClientRequest::Complete {
             proof: proof(&taken[n]),
         });
     }
@@ -376,7 +376,7 @@ impl Sender<'_> {
         let (oldest, count) = (ChannelOrder::Oldest, self.count);
         self.search("explain a take", Sliced, |_| explain(take(oldest, 0)));
         let requests = self.requests(|_| take(oldest, 0));
-        let replies = self.large.rig.ask(requests);
+        let replies = self.large.rig.request_all(requests);
         let none = Answer::Refused(Refusal::NoItem);
         assert_eq!(replies.iter().map(answer).find(|it| **it != none), None);
         self.large
@@ -384,29 +384,29 @@ impl Sender<'_> {
             .check("take past all channels", Sliced, count);
         let workers = self.open("wait for an item", Point, |_| take(oldest, LONG_MS));
         self.large.rig.replies_to(&workers);
-        let held = self.ask("take a permit", |n| limited(&format!("tenant={n}u64"), 0));
-        self.ask("release a permit beside workers", |n| {
+        let held = self.request("take a permit", |n| limited(&format!("tenant={n}u64"), 0));
+        self.request("release a permit beside workers", |n| {
             ClientRequest::release(proof(&held[n]))
         });
-        self.ask("push to workers", |n| {
+        self.request("push to workers", |n| {
             push("jobs", &format!("host=\"{count}\", n={n}u32"))
         });
         let taken = self.large.rig.replies_to(&workers);
-        self.ask("done in a large queue", |n| ClientRequest::Complete {
+        self.request("done in a large queue", |n| ClientRequest::Complete {
             proof: proof(&taken[n]),
         });
     }
 
     fn reads(&mut self) {
         let ticket = self.large.ticket;
-        self.ask("servers", |_| ClientRequest::Servers);
-        self.ask("authenticate", |_| ClientRequest::Me);
+        self.request("servers", |_| ClientRequest::Servers);
+        self.request("authenticate", |_| ClientRequest::Me);
         self.search("position", Sliced, |_| {
             ClientRequest::Read(Query::Position { ticket })
         });
         for name in ["path/1", "busy", "{_limits=1u32, pool=1u8}"] {
             let inspect = |_| ClientRequest::Read(Query::Inspect { key: key(name) });
-            self.ask(&format!("inspect {name}"), inspect);
+            self.request(&format!("inspect {name}"), inspect);
         }
     }
 

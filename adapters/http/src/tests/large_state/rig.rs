@@ -15,7 +15,7 @@ use tenure_core::node::output::{Output, Reply};
 use tenure_core::node::{Node, NodeLimits, Violation};
 
 /// A crowd whose requests take long goes away after this many rounds.
-const CROWD_PATIENCE: usize = 20;
+const CROWD_TIMEOUT_ROUNDS: usize = 20;
 
 pub(super) struct Rig {
     node: Node,
@@ -50,7 +50,7 @@ impl Rig {
             longest: 0,
             faults: Vec::new(),
         };
-        rig.pass(500);
+        rig.advance(500);
         rig
     }
 
@@ -79,7 +79,7 @@ impl Rig {
         self.now = self.now.plus(Duration::from_millis(1));
         let tick = self.node.wake_at().filter(|at| *at <= self.now);
         let inputs = take(&mut self.from_disk).into_iter().chain(inputs);
-        let (before, mut outputs) = (self.node.work(), Vec::new());
+        let (before, mut outputs) = (self.node.total_work(), Vec::new());
         for input in inputs
             .chain(tick.map(|_| Input::Tick))
             .chain([Input::Flush])
@@ -91,7 +91,7 @@ impl Rig {
     }
 
     fn count_since(&mut self, before: u64) {
-        let work = usize::try_from(self.node.work() - before).expect("it fits");
+        let work = usize::try_from(self.node.total_work() - before).expect("it fits");
         self.longest = self.longest.max(work);
     }
 
@@ -111,7 +111,7 @@ impl Rig {
     }
 
     /// Lets some milliseconds pass.
-    pub(super) fn pass(&mut self, rounds: usize) {
+    pub(super) fn advance(&mut self, rounds: usize) {
         (0..rounds).for_each(|_| self.round([]));
     }
 
@@ -155,7 +155,7 @@ impl Rig {
     }
 
     /// Sends requests at once, and returns their first replies.
-    pub(super) fn ask(&mut self, requests: Vec<Request>) -> Vec<Reply> {
+    pub(super) fn request_all(&mut self, requests: Vec<Request>) -> Vec<Reply> {
         let tags = self.send(requests);
         self.replies_to(&tags)
     }
@@ -191,15 +191,15 @@ impl Rig {
     }
 
     /// Sends requests at once, whose callers go away after a while.
-    pub(super) fn send_briefly(&mut self, requests: Vec<Request>) {
+    pub(super) fn send_and_abandon(&mut self, requests: Vec<Request>) {
         let tags = self.send(requests);
-        self.pass(CROWD_PATIENCE);
+        self.advance(CROWD_TIMEOUT_ROUNDS);
         self.disconnect(&tags);
     }
 
     /// Reads the state between two rounds, as the host does.
     pub(super) fn read<T>(&mut self, read: impl FnOnce(&Machine) -> T) -> T {
-        let before = self.node.work();
+        let before = self.node.total_work();
         let result = read(self.machine());
         self.count_since(before);
         result

@@ -3,7 +3,7 @@
 use super::CROWD;
 use super::Cost::{self, Point, Sliced};
 use super::state::{LONG_MS, LargeState, claim, ticket};
-use crate::api::route_lookup::find;
+use crate::api::route_lookup::find_operation;
 use crate::api::routes::OPERATIONS;
 use crate::context::WAIT_MARGIN;
 use crate::tests::test_server::{World, config, test};
@@ -134,7 +134,7 @@ impl NodeInterface for Relay {
         if let Input::Request { tag, mut request } = input {
             request.timing.arrived = None; // the node has another clock
             lock(&self.asked).push((*request).clone());
-            let replies = rig.ask(vec![*request]).into_iter();
+            let replies = rig.request_all(vec![*request]).into_iter();
             out.extend(replies.map(|reply| Output::Reply { tag, reply }));
         }
         out.extend(
@@ -176,14 +176,14 @@ async fn call(world: &World, known: &mut Placeholders, line: &str) -> Result<&'s
     let (method, address) = line.split_once(' ').expect("it has both");
     let method: Method = method.parse().expect("it is a method");
     let path = address.split('?').next().unwrap_or_default();
-    let found = find(&method, path).ok().flatten();
+    let found = find_operation(&method, path).ok().flatten();
     let (operation, _) = found.filter(|_| !line.contains('<')).ok_or(&line)?;
     let proofs = [("Lock-Token", "token"), ("Lock-Session", "secret")].into_iter();
     let proofs = proofs.filter(|(header, _)| operation.needs.contains(header));
     let headers = proofs.map(|(header, name)| known.fill_in(&format!("{header}: <{name}>")));
     let headers: Vec<String> = headers.collect();
     let headers: Vec<&str> = headers.iter().map(String::as_str).collect();
-    let got = world.ask(method, address, &headers, "").await;
+    let got = world.request(method, address, &headers, "").await;
     if !got.status.is_success() {
         return Err(format!("{line}: {}", got.text));
     }
@@ -217,7 +217,7 @@ pub(super) fn send_all(large: &Arc<Mutex<LargeState>>) {
             }
             rig.check(line, cost, 1);
             for request in lock(&asked).drain(..) {
-                rig.send_briefly(vec![request; CROWD]);
+                rig.send_and_abandon(vec![request; CROWD]);
             }
             rig.check(line, cost, CROWD);
         }

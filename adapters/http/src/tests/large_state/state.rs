@@ -12,7 +12,7 @@ use tenure_core::node::input::{Admin, ClientRequest, Proof, Request, RequestTimi
 use tenure_core::node::output::Reply;
 use tenure_core::protocol::answer::Answer;
 use tenure_core::protocol::command::{Acquire, Configure, Lifetime, Mode, RetryIdentity, Write};
-use tenure_core::protocol::key::{Key, locks_named};
+use tenure_core::protocol::key::{Key, parse_pattern};
 use tenure_core::protocol::lock_set::LockSet;
 use tenure_core::protocol::tags::Tags;
 use tenure_core::query::Group;
@@ -157,7 +157,7 @@ impl Rig {
     ) -> Reply {
         let mut replies = Vec::new();
         for first in (0..count).step_by(batch) {
-            replies = self.ask((first..count.min(first + batch)).map(&make).collect());
+            replies = self.request_all((first..count.min(first + batch)).map(&make).collect());
             for reply in &replies {
                 assert!(!matches!(answer(reply), Answer::Refused(_)), "{reply:?}");
             }
@@ -170,7 +170,7 @@ impl Rig {
     }
 
     pub(super) fn configure(&mut self, change: &Change) {
-        let expect = self.machine().shared().mark().change;
+        let expect = self.machine().shared_config().version().change;
         self.fill(1, |_| {
             let (by, change) = (String::new(), change.clone());
             ClientRequest::Admin(Admin::Configure(Configure { expect, by, change }))
@@ -245,7 +245,7 @@ fn add_user((user, verb, locks): (&str, Verb, &str)) -> Change {
         is_only: false,
         right: Some(Right {
             verb,
-            locks: locks_named(locks).expect("it is a pattern"),
+            locks: parse_pattern(locks).expect("it is a pattern"),
             zone: Some(ZoneId::default()),
             quota: UserQuota::NONE,
         }),

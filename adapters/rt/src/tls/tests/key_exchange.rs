@@ -9,8 +9,8 @@ use rustls::{ClientConfig, ClientConnection, NamedGroup, ServerConnection};
 use std::sync::Arc;
 
 /// The group that a server chooses for this client. None if it refuses the client.
-fn chosen(client: Arc<ClientConfig>) -> Option<NamedGroup> {
-    let server = LocalCertificate::server(&authority(1), Vec::new()).expect("the key is good");
+fn negotiated_group(client: Arc<ClientConfig>) -> Option<NamedGroup> {
+    let server = LocalCertificate::for_server(&authority(1), Vec::new()).expect("the key is good");
     let acceptor = TlsAcceptor::new(&server, &OperatorCerts::default(), Port::Clients);
     let mut server = ServerConnection::new(acceptor.config).expect("it is complete");
     let name = "tenure.internal".try_into().expect("it is a name");
@@ -24,9 +24,9 @@ fn chosen(client: Arc<ClientConfig>) -> Option<NamedGroup> {
 
 #[test]
 fn keys_are_exchanged_by_three_groups_and_own_clients_resist_quantum_computers() {
-    let ours = authority(1).id();
+    let ours = authority(1).signing_id();
     let own = Connector::new(ours, None).config;
-    assert_eq!(chosen(own), Some(NamedGroup::X25519MLKEM768));
+    assert_eq!(negotiated_group(own), Some(NamedGroup::X25519MLKEM768));
     for (group, is_spoken) in [
         (kx_group::X25519MLKEM768, true),
         (kx_group::X25519, true),
@@ -45,6 +45,9 @@ fn keys_are_exchanged_by_three_groups_and_own_clients_resist_quantum_computers()
                 ours,
             ))))
             .with_no_client_auth();
-        assert_eq!(chosen(Arc::new(client)), is_spoken.then(|| group.name()));
+        assert_eq!(
+            negotiated_group(Arc::new(client)),
+            is_spoken.then(|| group.name())
+        );
     }
 }

@@ -1,6 +1,6 @@
 //! Certificates that an operator provides.
 
-use super::{authority, listen_with, meet};
+use super::{authority, connect_pair, listen_with};
 use crate::net::{Dialer, OnLoopback};
 use crate::tls::peer_identity::CertificateChecker;
 use crate::tls::{AuthenticatedUser, CertError, Connector, OperatorCerts, PeerIdentity, Port};
@@ -29,11 +29,11 @@ struct Pair {
 
 impl CompanyCa {
     fn new(name: &str) -> Self {
-        Self::below(name, None)
+        Self::issued_by(name, None)
     }
 
     /// An authority with the serial number 7, which `parent` has issued, or else itself.
-    fn below(name: &str, parent: Option<&Self>) -> Self {
+    fn issued_by(name: &str, parent: Option<&Self>) -> Self {
         let key = KeyPair::generate().expect("there are random numbers");
         let mut params = CertificateParams::default();
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
@@ -70,11 +70,11 @@ impl CompanyCa {
 
     /// A revocation list with the certificate number 7.
     fn revoked(&self) -> String {
-        self.list_of(7)
+        self.revocation_list(7)
     }
 
     /// A revocation list with the certificate of this number.
-    fn list_of(&self, serial: u64) -> String {
+    fn revocation_list(&self, serial: u64) -> String {
         let day = |year| date_time_ymd(year, 1, 1);
         let list = CertificateRevocationListParams {
             this_update: day(2020),
@@ -99,10 +99,11 @@ fn user(pair: &Pair, given: &OperatorCerts) -> AuthenticatedUser {
     let met = block_on(async {
         let ours = authority(1);
         let (certificate, key) = (pair.certificate.pem(), pair.key.serialize_pem());
-        let connector = Connector::certified(ours.id(), certificate.as_bytes(), key.as_bytes());
+        let connector =
+            Connector::certified(ours.signing_id(), certificate.as_bytes(), key.as_bytes());
         let dialer = Dialer::with(connector.expect("they match"), OnLoopback::Tls);
-        let (taken, _) = meet(listen_with(&ours, given, Port::Http).await, dialer).await;
-        taken.expect("it is let in").caller().user()
+        let (taken, _) = connect_pair(listen_with(&ours, given, Port::Http).await, dialer).await;
+        taken.expect("it is let in").peer_identity().user()
     });
     met.expect("there is a runtime")
 }
@@ -120,7 +121,9 @@ fn a_client_certificate_names_a_user_while_an_authority_is_believed() {
         refused(user(&web, &given)),
         "no configured CA signed the certificate of web"
     );
-    given.believe(ours.pem.as_bytes(), b"").expect("it is one");
+    given
+        .trust_client_cas(ours.pem.as_bytes(), b"")
+        .expect("it is one");
     assert_eq!(user(&web, &given), AuthenticatedUser::Certified("cert:web"));
     let spiffe = "spiffe://prod/ns/web/sa/cart";
     let cart = ours.sign(|params| {
@@ -144,7 +147,7 @@ fn a_client_certificate_names_a_user_while_an_authority_is_believed() {
     assert!(refused(user(&server, &given)).contains("extended key usage clientAuth"));
     let revoked = ours.revoked();
     given
-        .believe(ours.pem.as_bytes(), revoked.as_bytes())
+        .trust_client_cas(ours.pem.as_bytes(), revoked.as_bytes())
         .expect("it is a list");
     assert_eq!(
         refused(user(&web, &given)),
@@ -157,7 +160,7 @@ fn what_a_certificate_is_worth_changes_while_its_connection_lasts() {
     let ours = CompanyCa::new("ours");
     let given = OperatorCerts::default();
     let believe = |revoked: &str| {
-        let believed = given.believe(ours.pem.as_bytes(), revoked.as_bytes());
+        let believed = given.trust_client_cas(ours.pem.as_bytes(), revoked.as_bytes());
         believed.expect("they are files");
     };
     believe("");
@@ -170,7 +173,7 @@ fn what_a_certificate_is_worth_changes_while_its_connection_lasts() {
         authorities: authority(1),
         given: given.clone(),
     };
-    let caller = PeerIdentity::of(Some(&chain), handshake, &checker);
+    let caller = PeerIdentity::from_chain(Some(&chain), handshake, &checker);
     assert_eq!(caller.user(), AuthenticatedUser::Certified("cert:web"));
     believe("");
     assert_eq!(caller.user(), AuthenticatedUser::Certified("cert:web"));
@@ -178,7 +181,9 @@ fn what_a_certificate_is_worth_changes_while_its_connection_lasts() {
     assert!(matches!(caller.user(), AuthenticatedUser::Refused(_)));
     believe("");
     assert_eq!(caller.user(), AuthenticatedUser::Certified("cert:web"));
-    given.believe(b"", b"").expect("nothing is believed");
+    given
+        .trust_client_cas(b"", b"")
+        .expect("nothing is believed");
     assert!(matches!(caller.user(), AuthenticatedUser::Refused(_)));
 }
 
@@ -200,9 +205,9 @@ fn a_certificate_ends_soon_in_its_last_quarter_or_month() {
             params.not_before = params.not_after - hours(valid);
         });
         let (certificate, key) = (pair.certificate.pem(), pair.key.serialize_pem());
-        let served = given.serve(certificate.as_bytes(), key.as_bytes());
+        let served = given.set_server_cert(certificate.as_bytes(), key.as_bytes());
         served.expect("they match");
-        let soon = given.ends_soon();
+        let soon = given.time_left_if_expiring();
         assert_eq!(soon.is_some(), is_soon, "{left} of {valid} hours");
         assert!(soon.is_none_or(|soon| soon <= hours(left)));
     }
@@ -215,10 +220,10 @@ fn a_pair_is_served_only_if_it_matches() {
     let given = OperatorCerts::default();
     let (certificate, key) = (first.certificate.pem(), first.key.serialize_pem());
     given
-        .serve(certificate.as_bytes(), key.as_bytes())
+        .set_server_cert(certificate.as_bytes(), key.as_bytes())
         .expect("they match");
-    let served = given.pair().expect("it is served");
-    assert!(given.ends().expect("it ends") > clock::since_1970());
+    let served = given.server_cert().expect("it is served");
+    assert!(given.expires_at().expect("it ends") > clock::since_1970());
     let other = second.key.serialize_pem();
     let cases: [(&str, &str, CertError); 3] = [
         (&certificate, &other, CertError::NoPair),
@@ -226,16 +231,19 @@ fn a_pair_is_served_only_if_it_matches() {
         ("", &key, CertError::NoCertificate),
     ];
     for (certificate, key, wanted) in cases {
-        let refused = given.serve(certificate.as_bytes(), key.as_bytes());
+        let refused = given.set_server_cert(certificate.as_bytes(), key.as_bytes());
         assert_eq!(refused, Err(wanted));
         assert!(Arc::ptr_eq(
-            &given.pair().expect("the old one stays"),
+            &given.server_cert().expect("the old one stays"),
             &served
         ));
     }
     assert_eq!(
-        given.believe(b"nothing", b""),
+        given.trust_client_cas(b"nothing", b""),
         Err(CertError::NoCertificate)
     );
-    assert_eq!(given.believe(b"", b"nothing"), Err(CertError::NoList));
+    assert_eq!(
+        given.trust_client_cas(b"", b"nothing"),
+        Err(CertError::NoList)
+    );
 }

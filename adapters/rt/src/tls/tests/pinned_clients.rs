@@ -1,6 +1,6 @@
 //! Certificates that count as API keys.
 
-use super::{authority, listen, meet};
+use super::{authority, connect_pair, listen};
 use crate::block_on;
 use crate::net::{Dialer, OnLoopback};
 use crate::tls::{AuthenticatedUser, Connector, PinnedCertificate, Port};
@@ -12,7 +12,7 @@ use tenure_core::config::KeyHash;
 #[test]
 fn a_certificate_of_a_user_proves_a_hash_that_no_api_key_has() {
     let ours = authority(1);
-    let id = ours.id().to_string();
+    let id = ours.signing_id().to_string();
     let new =
         || PinnedCertificate::new("ci", &id, Duration::from_hours(1)).expect("it is complete");
     let (first, second) = (new(), new());
@@ -22,13 +22,13 @@ fn a_certificate_of_a_user_proves_a_hash_that_no_api_key_has() {
     let public = CertificateDer::from_pem_slice(pem).expect("it has a certificate");
     assert_ne!(KeyHash::of(public).0[..28], first.hash.0[..28]);
 
-    let connector = Connector::certified(ours.id(), pem, pem).expect("they match");
+    let connector = Connector::certified(ours.signing_id(), pem, pem).expect("they match");
     let dialer = Dialer::with(connector, OnLoopback::Tls);
     block_on(async {
-        let (taken, _) = meet(listen(&ours, Port::Http).await, dialer.clone()).await;
-        let user = taken.expect("it is let in").caller().user();
+        let (taken, _) = connect_pair(listen(&ours, Port::Http).await, dialer.clone()).await;
+        let user = taken.expect("it is let in").peer_identity().user();
         assert_eq!(user, AuthenticatedUser::Enrolled(first.hash));
-        let (taken, _) = meet(listen(&ours, Port::Peers).await, dialer).await;
+        let (taken, _) = connect_pair(listen(&ours, Port::Peers).await, dialer).await;
         assert!(taken.is_err(), "a user is no server");
     })
     .expect("there is a runtime");

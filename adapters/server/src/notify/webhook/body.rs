@@ -47,12 +47,12 @@ struct NumberedBody<'b> {
 impl WebhookBody {
     /// None until the server has opened its data. The addresses of `own` count if the
     /// configuration does not have this server.
-    pub(super) fn of(state: &ServerState, own: &Member, every: Duration) -> Option<Self> {
+    pub(super) fn from_state(state: &ServerState, own: &Member, every: Duration) -> Option<Self> {
         let (config, incarnation, boot) = state.identity()?;
         let shared = config.shared();
         let member = shared.member(config.me()).unwrap_or(own);
         let reason = match config.takes_clients() || state.stage() == Stage::Stops {
-            true => state.unready(),
+            true => state.unready_reason(),
             false => Some(QUORUM_ONLY),
         };
         let zones = shared.zones().iter().map(|(id, zone)| Zone {
@@ -78,7 +78,7 @@ impl WebhookBody {
     }
 
     /// The message with this number.
-    pub(super) fn json(&self, sequence: u64) -> String {
+    pub(super) fn to_json(&self, sequence: u64) -> String {
         let numbered = NumberedBody {
             body: self,
             sequence,

@@ -1,18 +1,18 @@
 //! The receiver of the webhook: how to connect to it, and the token that it gets.
 
 use crate::settings::Webhook;
-use crate::token_key::text_in;
+use crate::token_key::read_secret_file;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use std::{env, fs, io};
-use tenure_core::base::values::bare;
+use tenure_core::base::values::trim_pasted;
 use tenure_http::client::{HttpRequest, post_json};
 use tenure_rt::clock;
 use tenure_rt::net::{Dialer, OnLoopback};
-use tenure_rt::tls::{Connector, ExternalTlsError, is_foreign};
+use tenure_rt::tls::{Connector, ExternalTlsError, is_other_cluster};
 
 /// How long an attempt may take, from the lookup of the host to the status of the answer.
-const ATTEMPT_PATIENCE: Duration = Duration::from_secs(5);
+const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The authorities that the system trusts: on Debian and Alpine, on Red Hat, and on SUSE.
 const SYSTEM_AUTHORITIES: [&str; 3] = [
@@ -50,14 +50,14 @@ pub(super) struct Endpoint {
 impl Endpoint {
     /// Checks the files, so that a mistake ends the start.
     pub(super) fn open(webhook: &Webhook) -> Result<Self, WebhookError> {
-        let (url, token) = (webhook.url(), token(webhook)?);
+        let (url, token) = (webhook.url(), read_token(webhook)?);
         if token.is_some() && !url.has_tls() && !url.address().is_loopback() {
             tracing::warn!(
                 "the token of the webhook crosses the network without TLS: use https://"
             );
         }
         let dialer = match url.has_tls() {
-            true => Dialer::with(connector(webhook)?, OnLoopback::Tls),
+            true => Dialer::with(tls_connector(webhook)?, OnLoopback::Tls),
             false => Dialer::PLAIN,
         };
         let webhook = webhook.clone();
@@ -66,7 +66,7 @@ impl Endpoint {
 
     /// Makes one attempt. The error is its cause.
     pub(super) async fn post(&self, json: &str) -> Result<(), String> {
-        let token = token(&self.webhook).map_err(|error| error.to_string())?;
+        let token = read_token(&self.webhook).map_err(|error| error.to_string())?;
         let url = self.webhook.url();
         let ask = HttpRequest {
             method: "POST",
@@ -75,13 +75,13 @@ impl Endpoint {
         };
         let posted = async {
             let address = url.address().to_string();
-            let stream = self.dialer.dial(&address, ATTEMPT_PATIENCE).await?;
+            let stream = self.dialer.dial(&address, ATTEMPT_TIMEOUT).await?;
             post_json(stream, url.authority(), &ask, json).await
         };
-        match clock::timeout(ATTEMPT_PATIENCE, posted).await {
+        match clock::timeout(ATTEMPT_TIMEOUT, posted).await {
             Some(Ok(200..300)) => Ok(()),
             Some(Ok(status)) => Err(format!("it answers with status {status}")),
-            Some(Err(error)) if is_foreign(&error) => {
+            Some(Err(error)) if is_other_cluster(&error) => {
                 Err("no trusted CA signed its certificate".to_owned())
             }
             // The TLS library gives this cause no type that could be matched.
@@ -95,9 +95,9 @@ impl Endpoint {
 }
 
 /// Reads the token. Each attempt does so, so that an operator can replace it without a restart.
-fn token(webhook: &Webhook) -> Result<Option<String>, WebhookError> {
+fn read_token(webhook: &Webhook) -> Result<Option<String>, WebhookError> {
     let read = |path: &Path| {
-        let token = text_in(path).and_then(|text| match bare(&text) {
+        let token = read_secret_file(path).and_then(|text| match trim_pasted(&text) {
             "" => Err(io::Error::other("it is empty")),
             token if token.bytes().all(|byte| byte.is_ascii_graphic()) => Ok(token.to_owned()),
             _ => Err(io::Error::other(
@@ -109,22 +109,22 @@ fn token(webhook: &Webhook) -> Result<Option<String>, WebhookError> {
     webhook.token_file().map(read).transpose()
 }
 
-fn connector(webhook: &Webhook) -> Result<Connector, WebhookError> {
+fn tls_connector(webhook: &Webhook) -> Result<Connector, WebhookError> {
     let named = webhook.ca_file().map(Path::to_owned);
-    let path = named.or_else(system_authorities);
+    let path = named.or_else(system_ca_file);
     let path = path.ok_or(WebhookError::NoAuthorities)?;
     let invalid = |error| WebhookError::Authorities(path.clone(), error);
     let pem = fs::read(&path).map_err(invalid)?;
     // Editors may have added a byte order mark.
     let pem = pem.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&pem);
-    Connector::to_host(webhook.url().address().host(), pem).map_err(|error| match error {
+    Connector::for_external_host(webhook.url().address().host(), pem).map_err(|error| match error {
         ExternalTlsError::Host => WebhookError::Host(error),
         ExternalTlsError::Authorities(_) => invalid(io::Error::other(error)),
     })
 }
 
 /// The file with the system's authorities. The variable is that of OpenSSL and Go.
-fn system_authorities() -> Option<PathBuf> {
+fn system_ca_file() -> Option<PathBuf> {
     let named = env::var_os("SSL_CERT_FILE").filter(|path| !path.is_empty());
     let mut usual = SYSTEM_AUTHORITIES.into_iter().map(PathBuf::from);
     let named = named.map(PathBuf::from);

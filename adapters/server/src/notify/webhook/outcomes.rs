@@ -45,7 +45,7 @@ impl WebhookOutcomes {
         }
     }
 
-    pub(super) fn note(&mut self, posted: &Result<(), String>) {
+    pub(super) fn record(&mut self, posted: &Result<(), String>) {
         let result = if posted.is_ok() { DELIVERED } else { FAILED };
         POSTED.with_label_values(&[result]).inc();
         let (receiver, now) = (&self.receiver, clock::now());

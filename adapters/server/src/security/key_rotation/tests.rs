@@ -7,7 +7,7 @@ use std::time::Duration;
 use tenure_core::base::ids::{ClusterId, NodeId};
 use tenure_core::config::{Config, Member};
 use tenure_core::node::{SecondKeyRole, Secrets};
-use tenure_host::{NodeSender, publish};
+use tenure_host::{NodeSender, config_channel};
 use tenure_http::SharedKeyring;
 use tenure_rt::block_on;
 use tenure_rt::tls::{Authorities, OperatorCerts};
@@ -16,11 +16,11 @@ const OLD: [u8; 32] = [1; 32];
 const NEW: [u8; 32] = [2; 32];
 
 fn added() -> Secrets {
-    Secrets::new(OLD).accepting(SecondKeyRole::New, NEW)
+    Secrets::new(OLD).with_second_key(SecondKeyRole::New, NEW)
 }
 
 fn swapped() -> Secrets {
-    Secrets::new(NEW).accepting(SecondKeyRole::Old, OLD)
+    Secrets::new(NEW).with_second_key(SecondKeyRole::Old, OLD)
 }
 
 /// The first of some servers with these secrets. The others have no address for HTTP, so they cannot
@@ -47,7 +47,7 @@ fn first_of(
         OperatorCerts::default(),
     );
     let security = security.expect("the key is good");
-    let (_, published) = publish(config);
+    let (_, published) = config_channel(config);
     KeyRotation::new(&settings, (secrets, &security), &published, sender)
 }
 
@@ -81,7 +81,7 @@ fn a_server_starts_unless_it_missed_steps_of_a_rotation() {
 #[test]
 fn a_key_is_dropped_only_when_two_looks_in_a_row_find_the_same_file() {
     let folder = tempfile::tempdir().expect("there is room");
-    let file = token_key::in_data(folder.path());
+    let file = token_key::path_in_data_dir(folder.path());
     let (both, only) = (swapped(), Secrets::new(NEW));
     let (sender, _inbox) = NodeSender::new();
     let (mut rotation, _keyrings) = first_of(2, folder.path(), &both, &sender);
@@ -92,8 +92,8 @@ fn a_key_is_dropped_only_when_two_looks_in_a_row_find_the_same_file() {
             (&only, &both),
             (&only, &only),
         ] {
-            std::fs::write(&file, token_key::text(found)).expect("there is room");
-            rotation.look().await.expect("the node runs");
+            std::fs::write(&file, token_key::to_file_text(found)).expect("there is room");
+            rotation.reload().await.expect("the node runs");
             assert_eq!(rotation.secrets, *used);
         }
     })
@@ -104,7 +104,7 @@ fn a_key_is_dropped_only_when_two_looks_in_a_row_find_the_same_file() {
 #[test]
 fn a_file_from_an_earlier_step_changes_nothing() {
     let folder = tempfile::tempdir().expect("there is room");
-    let file = token_key::in_data(folder.path());
+    let file = token_key::path_in_data_dir(folder.path());
     let (old, new) = (Secrets::new(OLD), Secrets::new(NEW));
     let (sender, _inbox) = NodeSender::new();
     for (used, older) in [
@@ -114,9 +114,9 @@ fn a_file_from_an_earlier_step_changes_nothing() {
         (new, &added()),
     ] {
         let (mut rotation, _keyrings) = first_of(2, folder.path(), &used, &sender);
-        std::fs::write(&file, token_key::text(older)).expect("there is room");
+        std::fs::write(&file, token_key::to_file_text(older)).expect("there is room");
         for _ in 0..3 {
-            let looked = block_on(rotation.look()).expect("there is a runtime");
+            let looked = block_on(rotation.reload()).expect("there is a runtime");
             looked.expect("the node runs");
         }
         assert_eq!(rotation.secrets, used);
@@ -135,13 +135,13 @@ fn new_api_keys_and_counts_wait_until_all_servers_sign_by_the_new_key() {
         drop(inbox);
         let (mut rotation, keyrings) = first_of(servers, folder.path(), &secrets, &sender);
         let is_counted = block_on(async {
-            rotation.compare().await;
-            rotation.count().await.is_err()
+            rotation.compare_with_peers().await;
+            rotation.count_old_key_uses().await.is_err()
         });
         assert_eq!(is_counted.expect("there is a runtime"), named == NEW);
-        let authorities = Authorities::of(&Secrets::new(named)).expect("the key is good");
+        let authorities = Authorities::from_secrets(&Secrets::new(named)).expect("the key is good");
         let told = keyrings.0.borrow().authority.to_string();
-        assert_eq!(told, authorities.id().to_string());
+        assert_eq!(told, authorities.signing_id().to_string());
     }
 }
 

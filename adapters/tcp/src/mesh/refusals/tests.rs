@@ -13,7 +13,7 @@ fn config(voters: u64, me: u64) -> Config {
     let members = (1..=voters).map(member).collect();
     let config = Config::new(ClusterId([1; 16]), NodeId::new(1), members).expect("it is right");
     let (shared, membership) = (config.shared().clone(), config.membership().clone());
-    Config::seen_by(NodeId::new(me), shared, membership)
+    Config::with_membership(NodeId::new(me), shared, membership)
 }
 
 fn refused(at: &[u64], refusal: HelloRefusal) -> HelloRefusalLog {
@@ -32,14 +32,18 @@ fn removed(node: u64) -> HelloRefusal {
 
 #[test]
 fn one_voter_that_lies_removes_no_member_and_those_that_never_voted_even_less() {
-    assert!(refused(&[1], removed(3)).verdict(&config(3, 3)).is_none());
+    assert!(
+        refused(&[1], removed(3))
+            .fatal_error(&config(3, 3))
+            .is_none()
+    );
     assert!(
         refused(&[1, 2], removed(5))
-            .verdict(&config(5, 5))
+            .fatal_error(&config(5, 5))
             .is_none()
     );
     let strangers = refused(&[1, 7, 8, 9], removed(3));
-    assert!(strangers.verdict(&config(3, 3)).is_none());
+    assert!(strangers.fatal_error(&config(3, 3)).is_none());
 }
 
 #[test]
@@ -50,7 +54,7 @@ fn a_server_that_no_quorum_would_have_knows_that_it_is_removed() {
         (2, 2, &[1]),
         (1, 4, &[1]),
     ] {
-        let verdict = refused(at, removed(me)).verdict(&config(voters, me));
+        let verdict = refused(at, removed(me)).fatal_error(&config(voters, me));
         assert!(
             matches!(verdict, Some(HostError::Removed(_))),
             "{verdict:?}"
@@ -68,7 +72,7 @@ fn a_wrong_address_stops_no_server() {
     let other_cluster = HelloRefusal::Cluster { expected, found };
     for refusal in [elsewhere, other_cluster] {
         let refusals = refused(&[1, 2], refusal);
-        assert!(refusals.verdict(&config(3, 3)).is_none(), "{refusal}");
+        assert!(refusals.fatal_error(&config(3, 3)).is_none(), "{refusal}");
     }
 }
 
@@ -78,15 +82,19 @@ fn a_joining_server_believes_the_current_voters() {
     let (began, today) = (config(1, 4), config(3, 4));
     let seen = |membership: &Config| {
         let shared = today.shared().clone();
-        Config::seen_by(NodeId::new(4), shared, membership.membership().clone())
+        Config::with_membership(NodeId::new(4), shared, membership.membership().clone())
     };
     let refusals = refused(&[2, 3], removed(4));
-    let verdict = refusals.verdict(&seen(&began));
+    let verdict = refusals.fatal_error(&seen(&began));
     assert!(
         matches!(verdict, Some(HostError::Removed(_))),
         "{verdict:?}"
     );
-    assert!(refused(&[3], removed(4)).verdict(&seen(&began)).is_none());
+    assert!(
+        refused(&[3], removed(4))
+            .fatal_error(&seen(&began))
+            .is_none()
+    );
 }
 
 #[test]
@@ -96,10 +104,10 @@ fn a_joining_server_waits_until_it_is_known_and_approved() {
     let waits = HelloRefusal::NotApproved { node };
     for refusal in [unknown, waits] {
         let refusals = refused(&[1, 2, 3], refusal);
-        assert!(refusals.verdict(&config(3, 4)).is_none(), "{refusal}");
+        assert!(refusals.fatal_error(&config(3, 4)).is_none(), "{refusal}");
     }
     // A server that is a member according to its own configuration has another one than the voters.
-    let verdict = refused(&[1, 2, 3], unknown).verdict(&config(4, 4));
+    let verdict = refused(&[1, 2, 3], unknown).fatal_error(&config(4, 4));
     assert!(matches!(verdict, Some(HostError::Failed(_))), "{verdict:?}");
 }
 
@@ -107,8 +115,8 @@ fn a_joining_server_waits_until_it_is_known_and_approved() {
 fn logging_about_foreign_servers_is_bounded() {
     let mut refusals = HelloRefusalLog::default();
     for node in 0..1000 {
-        assert!(refusals.is_news(NodeId::new(node), Some(removed(node))));
+        assert!(refusals.is_unlogged(NodeId::new(node), Some(removed(node))));
     }
     assert!(refusals.logged.len() <= super::LOGGED_MAX);
-    assert!(!refusals.is_news(NodeId::new(999), Some(removed(999))));
+    assert!(!refusals.is_unlogged(NodeId::new(999), Some(removed(999))));
 }

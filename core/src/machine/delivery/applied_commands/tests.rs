@@ -14,19 +14,19 @@ fn command_id(boot: u64, seq: u64) -> CommandId {
 #[test]
 fn a_command_is_new_once() {
     let mut window = AppliedCommands::default();
-    assert!(window.take(command_id(1, 5)));
-    assert!(!window.take(command_id(1, 5)));
+    assert!(window.insert(command_id(1, 5)));
+    assert!(!window.insert(command_id(1, 5)));
     assert!(
-        window.take(command_id(1, 4)),
+        window.insert(command_id(1, 4)),
         "an older one that was not seen"
     );
-    assert!(window.take(command_id(1, 5 + WINDOW)));
+    assert!(window.insert(command_id(1, 5 + WINDOW)));
     assert!(
-        !window.take(command_id(1, 5)),
+        !window.insert(command_id(1, 5)),
         "too old to be told from a retry"
     );
     assert!(
-        window.take(command_id(1, 6)),
+        window.insert(command_id(1, 6)),
         "the oldest that is still known"
     );
 }
@@ -34,10 +34,10 @@ fn a_command_is_new_once() {
 #[test]
 fn a_new_start_of_the_server_ends_the_old_one() {
     let mut window = AppliedCommands::default();
-    assert!(window.take(command_id(1, 5)));
-    assert!(window.take(command_id(2, 5)));
-    assert!(!window.take(command_id(1, 6)), "no caller waits for it");
-    assert!(!window.take(command_id(2, 5)));
+    assert!(window.insert(command_id(1, 5)));
+    assert!(window.insert(command_id(2, 5)));
+    assert!(!window.insert(command_id(1, 6)), "no caller waits for it");
+    assert!(!window.insert(command_id(2, 5)));
 }
 
 proptest! {
@@ -48,7 +48,7 @@ proptest! {
         for seq in seqs {
             highest = highest.max(seq);
             let new = highest - seq < WINDOW && seen.insert(seq);
-            prop_assert_eq!(window.take(command_id(1, seq)), new);
+            prop_assert_eq!(window.insert(command_id(1, seq)), new);
         }
     }
 }

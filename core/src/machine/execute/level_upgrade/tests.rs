@@ -16,14 +16,14 @@ fn cluster(level: Level) -> Machine {
         ..Member::default()
     };
     let shared = SharedConfig::genesis(ClusterId([7; 16]), [1, 2, 3].map(member).into());
-    let mut machine = Machine::new().in_cluster(shared.unwrap());
+    let mut machine = Machine::new().with_genesis(shared.unwrap());
     lead(&mut machine, 1, level);
     machine
 }
 
 fn lead(machine: &mut Machine, node: u64, level: Level) {
     let note = log_codec::encode_start(Fence::new(1 << 20), level);
-    let by = Ballot::opening(Epoch::new(1)).above(NodeId::new(node));
+    let by = Ballot::epoch_floor(Epoch::new(1)).next_for(NodeId::new(node));
     apply(machine, &Entry::leader_start(by, ClusterTime::ZERO, &note));
 }
 
@@ -31,7 +31,7 @@ fn apply(machine: &mut Machine, entry: &Entry) {
     machine.apply(machine.applied().next(), entry, &mut Vec::new());
 }
 
-fn say(machine: &mut Machine, notice: LevelNotice) {
+fn apply_notice(machine: &mut Machine, notice: LevelNotice) {
     let bytes = log_codec::encode_notice(notice);
     assert!(
         log_codec::decode_header(&bytes).is_err(),
@@ -43,18 +43,18 @@ fn say(machine: &mut Machine, notice: LevelNotice) {
     );
 }
 
-fn knows(machine: &mut Machine, node: u64, level: u16) {
+fn report_known_level(machine: &mut Machine, node: u64, level: u16) {
     let (node, boot) = (NodeId::new(node), Boot::new(7));
-    say(machine, LevelNotice::Knows { node, boot, level });
+    apply_notice(machine, LevelNotice::Knows { node, boot, level });
 }
 
-fn stored(machine: &mut Machine, node: u64) {
+fn report_stored_level(machine: &mut Machine, node: u64) {
     let (node, level) = (NodeId::new(node), Level::LATEST.get());
-    say(machine, LevelNotice::Stored { node, level });
+    apply_notice(machine, LevelNotice::Stored { node, level });
 }
 
 /// The leader's next step, if that is the running start of the third server.
-fn next(machine: &Machine, third: u64) -> Option<LevelNotice> {
+fn next_notice(machine: &Machine, third: u64) -> Option<LevelNotice> {
     machine.next_upgrade_step(|node, boot| node != NodeId::new(3) || boot == Boot::new(third))
 }
 
@@ -63,38 +63,55 @@ fn a_cluster_rises_once_all_members_know_the_level_and_have_stored_it() {
     for before in [Level::FIRST, Level::IN_TIME] {
         let mut machine = cluster(before);
         let level = Level::LATEST.get();
-        knows(&mut machine, 1, level);
-        knows(&mut machine, 2, level + 5);
-        assert_eq!(next(&machine, 7), None, "the third is of an older version");
-        knows(&mut machine, 3, level);
-        assert_eq!(next(&machine, 8), None, "it may have gone back");
-        assert_eq!(machine.level_to_store(), None);
-        assert_eq!(next(&machine, 7), Some(LevelNotice::Store { level }));
-        say(&mut machine, LevelNotice::Store { level });
-        assert_eq!(machine.level_to_store(), Some(Level::LATEST));
-        (1..=2).for_each(|node| stored(&mut machine, node));
-        assert_eq!(next(&machine, 7), None, "the third has not stored it");
-        knows(&mut machine, 3, level);
+        report_known_level(&mut machine, 1, level);
+        report_known_level(&mut machine, 2, level + 5);
         assert_eq!(
-            next(&machine, 7),
+            next_notice(&machine, 7),
+            None,
+            "the third is of an older version"
+        );
+        report_known_level(&mut machine, 3, level);
+        assert_eq!(next_notice(&machine, 8), None, "it may have gone back");
+        assert_eq!(machine.level_to_store(), None);
+        assert_eq!(next_notice(&machine, 7), Some(LevelNotice::Store { level }));
+        apply_notice(&mut machine, LevelNotice::Store { level });
+        assert_eq!(machine.level_to_store(), Some(Level::LATEST));
+        (1..=2).for_each(|node| report_stored_level(&mut machine, node));
+        assert_eq!(
+            next_notice(&machine, 7),
+            None,
+            "the third has not stored it"
+        );
+        report_known_level(&mut machine, 3, level);
+        assert_eq!(
+            next_notice(&machine, 7),
             Some(LevelNotice::Store { level }),
             "again"
         );
-        stored(&mut machine, 3);
-        assert_eq!(next(&machine, 7), Some(LevelNotice::Rise { level }));
+        report_stored_level(&mut machine, 3);
+        assert_eq!(next_notice(&machine, 7), Some(LevelNotice::Rise { level }));
         assert_eq!(machine.level(), before);
-        say(&mut machine, LevelNotice::Rise { level });
-        assert_eq!((machine.level(), next(&machine, 7)), (Level::LATEST, None));
+        apply_notice(&mut machine, LevelNotice::Rise { level });
+        assert_eq!(
+            (machine.level(), next_notice(&machine, 7)),
+            (Level::LATEST, None)
+        );
     }
 }
 
 #[test]
 fn a_rise_to_level_2_stores_nothing() {
     let mut machine = cluster(Level::FIRST);
-    (1..=3).for_each(|node| knows(&mut machine, node, if node == 3 { 2 } else { 3 }));
-    assert_eq!(next(&machine, 7), Some(LevelNotice::Rise { level: 2 }));
-    say(&mut machine, LevelNotice::Rise { level: 2 });
-    assert_eq!((machine.level_to_store(), next(&machine, 7)), (None, None));
+    (1..=3).for_each(|node| report_known_level(&mut machine, node, if node == 3 { 2 } else { 3 }));
+    assert_eq!(
+        next_notice(&machine, 7),
+        Some(LevelNotice::Rise { level: 2 })
+    );
+    apply_notice(&mut machine, LevelNotice::Rise { level: 2 });
+    assert_eq!(
+        (machine.level_to_store(), next_notice(&machine, 7)),
+        (None, None)
+    );
 }
 
 #[test]
@@ -102,13 +119,13 @@ fn an_unknown_level_is_noticed_in_a_rise_and_in_a_founding() {
     let level = Level::LATEST.get() + 1;
     let mut note = log_codec::encode_start(Fence::new(1 << 20), Level::LATEST).to_vec();
     *note.last_mut().unwrap() += 1;
-    let by = Ballot::opening(Epoch::new(1)).above(NodeId::new(2));
+    let by = Ballot::epoch_floor(Epoch::new(1)).next_for(NodeId::new(2));
     let start = Entry::leader_start(by, ClusterTime::ZERO, &note.into());
     let mut machine = cluster(Level::LATEST);
     apply(&mut machine, &start);
-    say(&mut machine, LevelNotice::Store { level });
+    apply_notice(&mut machine, LevelNotice::Store { level });
     assert_eq!(machine.unknown_level(), None, "a newer server only leads");
-    say(&mut machine, LevelNotice::Rise { level });
+    apply_notice(&mut machine, LevelNotice::Rise { level });
     assert_eq!(machine.unknown_level(), Some(level));
     let mut founded = Machine::new();
     apply(&mut founded, &start);
@@ -122,7 +139,7 @@ fn the_note_of_a_newer_leader_is_counted_as_the_older_program_does() {
         let mut machine = cluster(level);
         lead(&mut machine, 2, Level::IN_TIME);
         lead(&mut machine, 3, Level::LATEST);
-        assert_eq!(machine.unreadable(), count, "{level:?}");
+        assert_eq!(machine.unreadable_commands(), count, "{level:?}");
     }
 }
 
@@ -132,7 +149,7 @@ fn a_cluster_that_is_founded_again_repeats_no_session() {
         let floor = Fence::floor_at(Duration::from_micros(1_800_000_000_000_000 + micros));
         let mut machine = Machine::new();
         machine.on_start_note(&log_codec::encode_start(floor, level));
-        machine.session_id(LogPosition::after(machine.applied()))
+        machine.session_id(LogPosition::first_after(machine.applied()))
     };
     let ids = [0, 1, 999_999, 1_000_000].map(|micros| first_session(micros, Level::LATEST));
     assert!(ids.is_sorted_by(|one, next| one < next), "{ids:?}");
@@ -154,10 +171,10 @@ fn only_a_restored_cluster_succeeds_another() {
 #[test]
 fn what_was_said_under_an_earlier_leader_does_not_count() {
     let mut machine = cluster(Level::FIRST);
-    (1..=3).for_each(|node| knows(&mut machine, node, Level::LATEST.get()));
+    (1..=3).for_each(|node| report_known_level(&mut machine, node, Level::LATEST.get()));
     lead(&mut machine, 2, Level::LATEST);
     assert_eq!(
-        next(&machine, 7),
+        next_notice(&machine, 7),
         None,
         "a server may have gone back to its older version"
     );

@@ -1,6 +1,6 @@
 //! Invariants of claims: grants, waiting claims, and the locks that they share.
 
-use super::{AuditResult, must};
+use super::{AuditResult, ensure};
 use crate::base::limits::{CLAIM_KEYS_MAX, CLAIM_LIMITS_MAX};
 use crate::base::time::ClusterTime;
 use crate::collections::table::Ref;
@@ -22,12 +22,12 @@ struct KeyOrderCheck<'a> {
 }
 
 impl<'a> KeyOrderCheck<'a> {
-    fn take(&mut self, key: &'a [u8]) -> AuditResult {
-        must(self.last < Some(key), "a claim has each key once, in order")?;
+    fn check_next(&mut self, key: &'a [u8]) -> AuditResult {
+        ensure(self.last < Some(key), "a claim has each key once, in order")?;
         self.last = Some(key);
         self.count += 1;
         let are_few = self.count <= CLAIM_KEYS_MAX + CLAIM_LIMITS_MAX;
-        must(are_few, "a claim has few keys")
+        ensure(are_few, "a claim has few keys")
     }
 }
 
@@ -35,7 +35,7 @@ impl Machine {
     pub(super) fn audit_locks(&self) -> AuditResult {
         let mut holder_counts = Vec::new();
         for (at, lock) in self.locks.iter() {
-            must(
+            ensure(
                 lock.holders.is_some() || lock.queue.is_some(),
                 "a lock without holders and queue has no record",
             )?;
@@ -45,7 +45,7 @@ impl Machine {
         }
         holder_counts.sort_unstable();
         holder_counts.dedup();
-        must(
+        ensure(
             holder_counts.len() == HolderCounts::table(self).len(),
             "each shared lock has holder counts of its own",
         )
@@ -57,11 +57,11 @@ impl Machine {
         let held = held.map(|(_, hold)| (hold.packed_mode, None));
         let offered = self.waiters(lock).filter(|(ticket, _)| ticket.offered);
         let mut all = held.chain(offered.map(|(_, entry)| (entry.packed_mode, entry.old)));
-        let Some(counts) = self.locks.counts(lock) else {
+        let Some(counts) = self.locks.holder_counts(lock) else {
             let is_exclusive = all
                 .next()
                 .is_none_or(|(packed_mode, _)| packed_mode == PackedMode::EXCLUSIVE);
-            return must(
+            return ensure(
                 is_exclusive && all.next().is_none(),
                 "no two incompatible grants exist",
             );
@@ -71,21 +71,21 @@ impl Machine {
             HolderCounts::Modes(_) => {
                 let mut all = all.iter();
                 let is_shared = all.any(|&(packed_mode, _)| packed_mode != PackedMode::EXCLUSIVE);
-                (HolderCounts::beside(false), is_shared)
+                (HolderCounts::for_modes(false), is_shared)
             }
             HolderCounts::Permits { capacity, .. } => (
-                HolderCounts::of_permits(*capacity),
+                HolderCounts::for_permits(*capacity),
                 self.queues.is_used(lock),
             ),
         };
-        must(is_needed, "a lock that is not shared has no holder counts")?;
+        ensure(is_needed, "a lock that is not shared has no holder counts")?;
         for &(packed_mode, old) in &all {
-            let meets = matches!(again, HolderCounts::Permits { .. })
-                || again.has_room_for(packed_mode, old);
-            must(meets, "no two incompatible grants exist")?;
+            let meets =
+                matches!(again, HolderCounts::Permits { .. }) || again.can_admit(packed_mode, old);
+            ensure(meets, "no two incompatible grants exist")?;
             again.add(packed_mode);
         }
-        must(again == *counts, "the holders of a shared lock are counted")
+        ensure(again == *counts, "the holders of a shared lock are counted")
     }
 
     fn audit_queue(&self, at: Ref<Lock>, lock: &Lock) -> AuditResult {
@@ -93,13 +93,13 @@ impl Machine {
             return Ok(());
         };
         let queue = self.queues.at(queue_at);
-        must(
+        ensure(
             queue.lock == at,
             "a wait queue belongs to the lock that names it",
         )?;
         self.audit_queue_entries(queue_at, queue)?;
         self.audit_conversions(queue)?;
-        must(
+        ensure(
             queue.entries.is_some() || queue.in_work,
             "an empty line has no record",
         )
@@ -108,17 +108,17 @@ impl Machine {
     fn audit_queue_entries(&self, queue_at: Ref<WaitQueue>, queue: &WaitQueue) -> AuditResult {
         let mut offered = 0;
         for (ticket, entry) in self.entries_in(queue) {
-            must(
+            ensure(
                 entry.queue == queue_at,
                 "a place is in the line that lists it",
             )?;
-            must(
+            ensure(
                 !ticket.offered || ticket.session().is_none() || ticket.callers.is_some(),
                 "a session is asked only for a static lock",
             )?;
             offered += u32::from(ticket.offered);
         }
-        must(
+        ensure(
             offered == queue.offered,
             "a queue knows which claim it was offered",
         )
@@ -129,9 +129,9 @@ impl Machine {
     fn audit_conversions(&self, queue: &WaitQueue) -> AuditResult {
         let mut before = ConversionCounts::default();
         for (ticket, entry) in self.entries_in(queue) {
-            let converts = ticket.converts();
+            let converts = ticket.converted_grant();
             let held = converts.and_then(|grant| self.grants.packed_mode_of(grant, queue.lock));
-            must(
+            ensure(
                 held.is_some() == converts.is_some() && held == entry.old,
                 "a converted lock is held",
             )?;
@@ -140,14 +140,14 @@ impl Machine {
             };
             let is_sound = old != entry.packed_mode
                 && old.permits().is_some() == entry.packed_mode.permits().is_some();
-            must(is_sound, "a conversion changes what is held")?;
-            must(
-                old.permits().is_some() || !before.waits_for(old),
+            ensure(is_sound, "a conversion changes what is held")?;
+            ensure(
+                old.permits().is_some() || !before.is_waiting_for(old),
                 "no conversion waits behind a claim that waits for its holder",
             )?;
             before.add(old, entry.packed_mode);
         }
-        must(before == queue.conversions, "conversions are counted")
+        ensure(before == queue.conversions, "conversions are counted")
     }
 
     pub(super) fn audit_grants(&self) -> AuditResult {
@@ -155,53 +155,53 @@ impl Machine {
             let mut keys = KeyOrderCheck::default();
             for (_, hold) in self.grants.holds_of(grant) {
                 let lock = self.locks.at(hold.lock);
-                must(lock.zone == grant.zone, "a grant holds in its own zone")?;
-                keys.take(&lock.key)?;
+                ensure(lock.zone == grant.zone, "a grant holds in its own zone")?;
+                keys.check_next(&lock.key)?;
             }
-            let has_key = self.locks_held(grant).next().is_some();
-            must(has_key, "a claim has a key")?;
+            let has_key = self.visible_keys_held(grant).next().is_some();
+            ensure(has_key, "a claim has a key")?;
             let given = self.zones.get(&grant.zone).map(|zone| zone.fence);
-            must(
+            ensure(
                 Some(grant.fence) <= given,
                 "no fence is above the zone's counter",
             )?;
             let is_static = matches!(grant.expiry(), Some(Expiry::Static { .. }));
             let lives_on = matches!(grant.state, GrantState::Held(Expiry::Session { .. }));
-            must(
+            ensure(
                 is_static || lives_on == (grant.deadline() == ClusterTime::MAX),
                 "a lease ends, and so does a lock delay; a session's grant has a deadline of its own only if it is wanted back",
             )?;
             if let GrantState::Told(told) = &grant.state {
-                must(
+                ensure(
                     told.requests.is_empty() == (grant.deadline() < ClusterTime::MAX),
                     "a static grant ends early if no client can know of it",
                 )?;
             }
             self.audit_revoked(grant)?;
             let is_named = grant.request.is_some() || grant.entered > 0;
-            must(!(grant.is_lost() && is_named), "a lost grant has no holder")?;
-            self.audit_entries(grant)?;
+            ensure(!(grant.is_lost() && is_named), "a lost grant has no holder")?;
+            self.audit_reentry(grant)?;
         }
         Ok(())
     }
 
     /// Checks that a session has at most one re-entrant grant of a lock.
-    fn audit_entries(&self, grant: &Grant) -> AuditResult {
+    fn audit_reentry(&self, grant: &Grant) -> AuditResult {
         if grant.entered == 0 {
             return Ok(());
         }
-        must(
+        ensure(
             u32::from(grant.entered) <= self.limits.entries,
             "a grant is not entered more often than the limit",
         )?;
         let session = grant.session();
-        must(session.is_some(), "only a session enters again")?;
+        ensure(session.is_some(), "only a session enters again")?;
         let is_found = |(at, hold): (Ref<Hold>, &Hold)| {
-            let entry = session.and_then(|session| self.entry_of(session, hold.lock));
+            let entry = session.and_then(|session| self.reentrant_hold(session, hold.lock));
             entry == Some(at) && hold.packed_mode.permits().is_none()
         };
-        must(
-            !self.is_alive(grant) || self.grants.holds_of(grant).all(is_found),
+        ensure(
+            !self.is_grant_alive(grant) || self.grants.holds_of(grant).all(is_found),
             "a session finds what it may enter again",
         )
     }
@@ -209,7 +209,7 @@ impl Machine {
     /// Checks that keep-alives report every revoked grant of a session.
     fn audit_revoked(&self, grant: &Grant) -> AuditResult {
         let is_told = |at| self.sessions.at(at).taken.contains(&grant.fence);
-        must(
+        ensure(
             grant.revoked_until().is_none() || grant.session().is_none_or(is_told),
             "a session is told of what it is to give back",
         )
@@ -219,21 +219,21 @@ impl Machine {
         let mut waits = 0;
         for (at, ticket) in self.tickets.iter() {
             self.audit_ticket(at, ticket)?;
-            must(
-                ticket.id < LogPosition::after(self.applied).ticket(),
+            ensure(
+                ticket.id < LogPosition::first_after(self.applied).ticket_id(),
                 "a ticket was made by an applied slot",
             )?;
-            self.audit_action(ticket)?;
+            self.audit_ticket_action(ticket)?;
             if let Requester::Session { session, seq, .. } = ticket.requester {
                 let session = self.sessions.at(session);
-                must(
+                ensure(
                     session.zone == ticket.zone,
                     "a session waits in its own zone",
                 )?;
                 let answer = session.answers.iter().find(|answer| answer.seq == seq);
                 if let Some(answer) = answer {
                     waits += 1;
-                    must(
+                    ensure(
                         matches!(answer.outcome, RequestOutcome::Waits(waits) if waits == at),
                         "a retry finds its ticket",
                     )?;
@@ -243,60 +243,62 @@ impl Machine {
         let sessions = self.sessions.iter();
         let answers = sessions.flat_map(|(_, session)| &session.answers);
         let told = answers.filter(|answer| matches!(answer.outcome, RequestOutcome::Waits(_)));
-        must(told.count() == waits, "a retry finds a ticket that waits")?;
+        ensure(told.count() == waits, "a retry finds a ticket that waits")?;
         let listed = self.tickets.iter();
-        let listed = listed.map(|(at, _)| self.keys_wanted(at)).sum::<usize>();
-        must(
+        let listed = listed
+            .map(|(at, _)| self.wanted_key_count(at))
+            .sum::<usize>();
+        ensure(
             listed == self.queues.entries().len(),
             "tickets list all places",
         )
     }
 
-    fn audit_action(&self, ticket: &Ticket) -> AuditResult {
+    fn audit_ticket_action(&self, ticket: &Ticket) -> AuditResult {
         let (life, reentrant) = match &ticket.action {
             TicketAction::Take(options) => (options.life, options.reentrant),
             TicketAction::Convert(grant) => {
                 let grant = self.grants.at(*grant);
-                must(
+                ensure(
                     grant.zone == ticket.zone,
                     "a grant is converted in its zone",
                 )?;
-                must(!grant.is_lost(), "a lost grant has no holder")?;
-                return must(
+                ensure(!grant.is_lost(), "a lost grant has no holder")?;
+                return ensure(
                     grant.entered <= 1 || !self.is_ticket_alive(ticket),
                     "what is entered more than once is not converted",
                 );
             }
         };
-        must(
+        ensure(
             life != Lifetime::Session || ticket.session().is_some(),
             "a session lock is asked for by its session",
         )?;
-        must(
+        ensure(
             life == Lifetime::Session || !reentrant,
             "only a lock that lives with its session is re-entrant",
         )?;
-        let mut shares = self.wanted_by(ticket).map(|wanted| wanted.packed_mode);
-        must(
+        let mut shares = self.wanted_locks(ticket).map(|wanted| wanted.packed_mode);
+        ensure(
             !reentrant || shares.all(|packed_mode| packed_mode.permits().is_none()),
             "permits are never re-entrant",
         )
     }
 
     /// Checks the locks that a claim for any left when it was offered one of them.
-    fn audit_others(&self, ticket: &Ticket) -> AuditResult {
+    fn audit_other_locks(&self, ticket: &Ticket) -> AuditResult {
         let callers = ticket.callers.as_ref();
         let others = callers.map_or(&[][..], |callers| &callers.others);
         let is_chosen = ticket.options().is_some_and(|options| !options.any);
-        must(
+        ensure(
             others.is_empty() || is_chosen && self.queues.entries_of(ticket).count() == 1,
             "a claim that was offered one of several locks waits for that one",
         )?;
         let is_other = |key| others.iter().any(|part| part.key.as_bytes() == key);
-        let waits_there = self.locks_wanted(ticket).any(is_other);
+        let waits_there = self.keys_requested(ticket).any(is_other);
         let mut modes = others.iter().map(|part| part.mode);
         let by_permits = modes.any(|mode| matches!(mode, Mode::Permits { .. }));
-        must(
+        ensure(
             !waits_there && !by_permits,
             "the others of several locks are others, and not shared by permits",
         )
@@ -307,22 +309,23 @@ impl Machine {
         for (_, entry) in self.queues.entries_of(ticket) {
             let queue = self.queues.at(entry.queue);
             let lock = self.locks.at(queue.lock);
-            must(entry.ticket == at, "a ticket's place is its own")?;
-            must(lock.zone == ticket.zone, "a ticket waits in its own zone")?;
-            keys.take(&lock.key)?;
+            ensure(entry.ticket == at, "a ticket's place is its own")?;
+            ensure(lock.zone == ticket.zone, "a ticket waits in its own zone")?;
+            keys.check_next(&lock.key)?;
         }
-        must(keys.count > 0, "a claim has a key")?;
-        self.audit_others(ticket)?;
-        self.audit_asked(ticket)?;
+        ensure(keys.count > 0, "a claim has a key")?;
+        self.audit_other_locks(ticket)?;
+        self.audit_requested_locks(ticket)?;
         let is_due = || {
-            self.is_next(ticket)
-                || self.again_in_front(ticket).is_some()
-                || self.stuck_in_front(ticket).is_some()
+            self.can_be_served(ticket)
+                || self.find_reentry_for_ticket(ticket).is_some()
+                || self.stuck_conversion_blockers(ticket).is_some()
         };
-        let is_passed = ticket.offered || ticket.is_passed_over() || ticket.asked().is_some();
+        let is_passed =
+            ticket.offered || ticket.is_passed_over() || ticket.requested_locks().is_some();
         let stands = self.is_ticket_alive(ticket) && !is_passed && is_due();
         let mut queues = self.queues.entries_of(ticket).map(|(_, entry)| entry.queue);
-        must(
+        ensure(
             !stands || queues.any(|queue| self.queues.at(queue).in_work),
             "a waiting claim is blocked",
         )

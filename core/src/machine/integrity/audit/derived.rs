@@ -1,15 +1,18 @@
 //! Invariants of derived data: indexes, rings, lists, timers and counts. Only a bug in this program
 //! can break them, so they are not checked for a machine that was just built from a snapshot.
 
-use super::{AuditResult, must};
+use super::{AuditResult, ensure};
 use crate::base::ids::Fence;
 use crate::machine::Machine;
 use crate::machine::store::TableRecord;
 use crate::machine::store::records::Hold;
 
 impl Machine {
-    pub(super) fn audit_made(&self) -> AuditResult {
-        must(self.locks.is_sound(|_| false), "a lock is found by its key")?;
+    pub(super) fn audit_derived(&self) -> AuditResult {
+        ensure(
+            self.locks.is_consistent(|_| false),
+            "a lock is found by its key",
+        )?;
         self.grants.audit()?;
         self.queues.audit(&self.tickets)?;
         self.tickets.audit()?;
@@ -29,8 +32,8 @@ impl Machine {
         for (at, lock) in self.locks.iter() {
             let mut fence = Fence::default();
             for (grant, hold) in self.grants.holders(lock) {
-                must(hold.lock == at, "a holder holds the lock that lists it")?;
-                must(
+                ensure(hold.lock == at, "a holder holds the lock that lists it")?;
+                ensure(
                     grant.fence > fence,
                     "holders stand in the order of their fences",
                 )?;
@@ -38,18 +41,18 @@ impl Machine {
                 held += 1;
             }
         }
-        must(
+        ensure(
             held == Hold::table(self).len(),
             "locks list all that is held",
         )?;
         held = 0;
         for (at, grant) in self.grants.iter() {
             for (_, hold) in self.grants.holds_of(grant) {
-                must(hold.grant == at, "a grant's hold is its own")?;
+                ensure(hold.grant == at, "a grant's hold is its own")?;
                 held += 1;
             }
         }
-        must(
+        ensure(
             held == Hold::table(self).len(),
             "grants list all that is held",
         )?;
@@ -60,29 +63,29 @@ impl Machine {
         let mut listed = 0;
         for (at, session) in self.sessions.iter() {
             let mut fence = Fence::default();
-            for grant in self.grants_of(session) {
-                must(grant.session() == Some(at), "a session's grant is its own")?;
-                must(grant.fence > fence, "a session's grants stand by fence")?;
+            for grant in self.session_grants(session) {
+                ensure(grant.session() == Some(at), "a session's grant is its own")?;
+                ensure(grant.fence > fence, "a session's grants stand by fence")?;
                 fence = grant.fence;
                 listed += 1;
             }
         }
         let owned = self.grants.iter();
         let owned = owned.filter(|(_, grant)| grant.session().is_some());
-        must(owned.count() == listed, "a session lists all its grants")
+        ensure(owned.count() == listed, "a session lists all its grants")
     }
 
     fn audit_queues(&self) -> AuditResult {
         let mut listed = 0;
         for (_, queue) in self.queues.iter() {
             let queue_keys = self.entries_in(queue).map(|(ticket, _)| ticket.queue_key());
-            must(
+            ensure(
                 queue_keys.is_sorted(),
                 "tickets stand in the order of their turns",
             )?;
             listed += self.entries_in(queue).count();
         }
-        must(
+        ensure(
             listed == self.queues.entries().len(),
             "wait queues list all entries",
         )

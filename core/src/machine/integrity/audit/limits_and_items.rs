@@ -1,6 +1,6 @@
 //! Invariants of limits, work queues, and the claims for them.
 
-use super::{AuditResult, must};
+use super::{AuditResult, ensure};
 use crate::machine::execute::indirect_claims::ResolvedLocks;
 use crate::machine::store::holder_counts::PackedMode;
 use crate::machine::store::records::Ticket;
@@ -15,17 +15,17 @@ impl Machine {
     pub(super) fn audit_items(&self) -> AuditResult {
         for (at, item) in self.items.iter() {
             let is_past = item.id.get().max(item.turn).max(item.resumed)
-                < LogPosition::after(self.applied).packed();
-            must(is_past && item.turn > 0, "an item came by an applied slot")?;
+                < LogPosition::first_after(self.applied).to_u64();
+            ensure(is_past && item.turn > 0, "an item came by an applied slot")?;
             let channel = item.channel.as_bytes();
-            let is_first = self.items.first_of(item.zone, channel) == Some(at);
+            let is_first = self.items.first_in_channel(item.zone, channel) == Some(at);
             let is_begun = matches!(item.state, ItemState::Taken | ItemState::Retrying);
-            must(is_first || !is_begun, "a channel has one attempt at a time")?;
+            ensure(is_first || !is_begun, "a channel has one attempt at a time")?;
             if item.state == ItemState::Taken {
                 let lock = self.locks.get(item.zone, channel).into_iter();
                 let mut workers = lock.flat_map(|lock| self.grants.holders(lock));
                 let has_worker = workers.any(|(grant, _)| !grant.is_lost());
-                must(has_worker, "an item that was taken has a worker")?;
+                ensure(has_worker, "an item that was taken has a worker")?;
             }
         }
         Ok(())
@@ -46,34 +46,34 @@ impl Machine {
                     hold.packed_mode == PackedMode::EXCLUSIVE && has_item != grant.is_lost()
                 }),
             };
-            must(is_sound, "the lock of a limit or queue is used as one")?;
+            ensure(is_sound, "the lock of a limit or queue is used as one")?;
         }
         Ok(())
     }
 
-    pub(super) fn audit_asked(&self, ticket: &Ticket) -> AuditResult {
-        let Some(asked) = ticket.asked() else {
+    pub(super) fn audit_requested_locks(&self, ticket: &Ticket) -> AuditResult {
+        let Some(asked) = ticket.requested_locks() else {
             let is_plain = |key| KeyKind::of(key) == KeyKind::Plain;
-            let are_plain = self.locks_wanted(ticket).all(is_plain);
-            return must(are_plain, "only indirect claims wait for limits and items");
+            let are_plain = self.keys_requested(ticket).all(is_plain);
+            return ensure(are_plain, "only indirect claims wait for limits and items");
         };
         let is_sound = asked.indirect().is_some_and(|own| match own.key.permits() {
             Some(_) => own.mode == Mode::Shared && own.key.kind() == KeyKind::Limited,
-            None => own.mode == Mode::Exclusive && WorkerRequest::of(&own.key).is_some(),
+            None => own.mode == Mode::Exclusive && WorkerRequest::from_key(&own.key).is_some(),
         });
         let others = asked.iter().filter(|it| it.key.kind() != KeyKind::Plain);
         let is_plain = !ticket.wants_any() && !ticket.is_reentrant();
         let is_sound = is_sound && is_plain && others.count() == 1;
-        must(
+        ensure(
             is_sound,
             "an indirect claim has the pairs that find its locks",
         )?;
-        let entries = self.wanted_by(ticket);
+        let entries = self.wanted_locks(ticket);
         let entries: Vec<&[u8]> = entries.map(|it| &*self.locks.at(it.lock).key).collect();
         let mut visible = entries.iter().copied().filter(|key| !is_counter(key));
         let is_asked = |key: &[u8]| asked.iter().any(|part| part.key.as_bytes() == key);
         let is_ready = |channel| {
-            let first = self.items.first_of(ticket.zone, channel);
+            let first = self.items.first_in_channel(ticket.zone, channel);
             first.is_some_and(|at| self.items.at(at).state == ItemState::Waiting)
         };
         let is_placed = match (ticket.offered, asked.is_for_item()) {
@@ -81,50 +81,55 @@ impl Machine {
             (true, false) => visible.clone().count() == asked.count() && visible.all(is_asked),
             (true, true) => visible.next().is_some_and(is_ready) && visible.next().is_none(),
         };
-        must(
+        ensure(
             is_placed,
             "an indirect claim waits for one lock, or is offered all",
         )
     }
 
     /// Checks that searches skip the channel of an item only for a reason.
-    fn audit_marks(&self, item: &Item) -> AuditResult {
+    fn audit_search_marks(&self, item: &Item) -> AuditResult {
         let (zone, channel) = (item.zone, item.channel.as_bytes());
         let kinds = self.items.kinds_in(zone).iter();
         for kind in kinds.filter(|kind| kind.workers.queue() == item.channel.queue()) {
-            let verdict = item.marks.verdicts.of(kind.id);
-            let is_right = verdict.is_none_or(|it| it == self.accepts(zone, &kind.take, channel));
-            must(is_right, "a channel knows the workers that accept it")?;
+            let verdict = item.marks.verdicts.for_kind(kind.id);
+            let is_right = verdict
+                .is_none_or(|it| it == self.worker_accepts_channel(zone, &kind.take, channel));
+            ensure(is_right, "a channel knows the workers that accept it")?;
         }
         let group = item.marks.group.filter(|_| !self.items.has_reopening(zone));
         let Some(group) = group.map(|at| self.items.group(at)) else {
             return Ok(());
         };
-        let counters = self.counters(zone, channel, 1).ok();
+        let counters = self.applicable_counters(zone, channel, 1).ok();
         let is_own = group.blocker == item.channel
             || counters.is_none_or(|all| all.iter().any(|it| it.key == group.blocker));
-        must(is_own, "a channel waits at one of its locks")?;
-        let is_open = group.room >= self.room_at(zone, &group.blocker);
-        must(is_open, "a group is open if its lock has room")
+        ensure(is_own, "a channel waits at one of its locks")?;
+        let is_open = group.room >= self.lock_availability(zone, &group.blocker);
+        ensure(is_open, "a group is open if its lock has room")
     }
 
     /// Checks that no claim for limits and no worker waits for what it could have.
     pub(super) fn audit_indirect_waits(&self) -> AuditResult {
         for (_, item) in self.items.iter() {
-            self.audit_marks(item)?;
+            self.audit_search_marks(item)?;
         }
         for (_, queue) in self.queues.iter().filter(|(_, queue)| !queue.in_work) {
-            let front = self.queues.front(queue).map(|at| self.ticket_at(at));
+            let front = self
+                .queues
+                .next_to_serve(queue)
+                .map(|at| self.ticket_at(at));
             let front = front.filter(|it| self.is_ticket_alive(it) && !it.is_passed_over());
             let lock = &self.locks.at(queue.lock).key;
             let front =
                 front.filter(|it| !self.reviews.is_pending((it.zone, it.queue_key()), lock));
-            if let Some(claim) = front.and_then(|ticket| Some((ticket, ticket.asked()?))) {
+            if let Some(claim) = front.and_then(|ticket| Some((ticket, ticket.requested_locks()?)))
+            {
                 let is_free = matches!(
                     self.resolve_ticket(claim, &mut ChannelSearch::unlimited()),
                     Ok(ResolvedLocks::Free { .. })
                 );
-                must(!is_free, "a waiting indirect claim is blocked")?;
+                ensure(!is_free, "a waiting indirect claim is blocked")?;
             }
         }
         Ok(())

@@ -7,25 +7,25 @@ use crate::protocol::answer::{Event, Grant as Granted, Loss};
 use crate::protocol::key::Key;
 
 impl DigestInput<'_> {
-    pub(super) fn event(&mut self, event: &Event) {
+    pub(super) fn write_event(&mut self, event: &Event) {
         match event {
             Event::Answered { command_id, answer } => {
-                self.kind(1);
-                self.command_id(*command_id);
-                answer.hash(self);
+                self.write_kind(1);
+                self.write_command_id(*command_id);
+                answer.add_to_digest(self);
             }
             Event::Offered { ticket } => {
-                self.kind(2);
-                self.number(ticket.get());
+                self.write_kind(2);
+                self.write_number(ticket.get());
             }
             Event::PassedOver { ticket } => {
-                self.kind(10);
-                self.number(ticket.get());
+                self.write_kind(10);
+                self.write_number(ticket.get());
             }
             Event::Ended { ticket, answer } => {
-                self.kind(3);
-                self.number(ticket.get());
-                answer.hash(self);
+                self.write_kind(3);
+                self.write_number(ticket.get());
+                answer.add_to_digest(self);
             }
             Event::Lost {
                 zone,
@@ -34,15 +34,15 @@ impl DigestInput<'_> {
                 session,
                 loss,
             } => {
-                self.kind(match loss {
+                self.write_kind(match loss {
                     Loss::Expired => 4,
                     Loss::Forced(_) => 6,
                     Loss::Killed => 7,
                 });
-                self.number(u64::from(zone.get()));
-                self.keys(keys);
-                self.number(fence.get());
-                self.session(*session);
+                self.write_number(u64::from(zone.get()));
+                self.write_keys(keys);
+                self.write_number(fence.get());
+                self.write_session(*session);
             }
             Event::Revoked {
                 zone,
@@ -51,49 +51,49 @@ impl DigestInput<'_> {
                 until,
                 cause: _,
             } => {
-                self.kind(9);
-                self.number(u64::from(zone.get()));
-                self.keys(keys);
-                self.number(fence.get());
-                self.number(until.as_nanos());
+                self.write_kind(9);
+                self.write_number(u64::from(zone.get()));
+                self.write_keys(keys);
+                self.write_number(fence.get());
+                self.write_number(until.as_nanos());
             }
             Event::SessionExpired { session } => {
-                self.kind(5);
-                self.session(Some(*session));
+                self.write_kind(5);
+                self.write_session(Some(*session));
             }
             Event::SessionKilled { session, .. } => {
-                self.kind(8);
-                self.session(Some(*session));
+                self.write_kind(8);
+                self.write_session(Some(*session));
             }
         }
     }
 
-    fn keys(&mut self, keys: &[Key]) {
-        self.count(keys.len());
-        keys.iter().for_each(|key| self.bytes(key.as_bytes()));
+    fn write_keys(&mut self, keys: &[Key]) {
+        self.write_count(keys.len());
+        keys.iter().for_each(|key| self.write_bytes(key.as_bytes()));
     }
 
-    pub(in crate::machine) fn granted(&mut self, grant: &Granted) {
-        self.kind(1);
-        self.number(u64::from(grant.zone.get()));
-        self.count(grant.parts.count());
+    pub(in crate::machine) fn write_grant(&mut self, grant: &Granted) {
+        self.write_kind(1);
+        self.write_number(u64::from(grant.zone.get()));
+        self.write_count(grant.parts.count());
         for part in grant.parts.iter() {
-            self.mode(part.mode);
-            self.bytes(part.key.as_bytes());
+            self.write_mode(part.mode);
+            self.write_bytes(part.key.as_bytes());
         }
-        self.number(grant.fence.get());
-        self.number(grant.life.number());
-        self.session(grant.session);
-        self.bytes(&grant.holder);
-        self.option(grant.remaining_ms);
-        self.kind(u8::from(grant.replayed));
-        self.number(u64::from(grant.entered));
-        self.later(9, (grant.delay_ms > 0).then_some(grant.delay_ms));
+        self.write_number(grant.fence.get());
+        self.write_number(grant.life.to_number());
+        self.write_session(grant.session);
+        self.write_bytes(&grant.holder);
+        self.write_option(grant.remaining_ms);
+        self.write_kind(u8::from(grant.replayed));
+        self.write_number(u64::from(grant.entered));
+        self.write_extension(9, (grant.delay_ms > 0).then_some(grant.delay_ms));
     }
 }
 
 /// The number of a reason in digests.
-pub(in crate::machine) const fn unfit(why: ChangeConflict) -> u8 {
+pub(in crate::machine) const fn conflict_code(why: ChangeConflict) -> u8 {
     match why {
         ChangeConflict::Malformed => 1,
         ChangeConflict::NoSuchMember => 2,

@@ -10,8 +10,8 @@ use super::{Items, WorkQueue};
 use crate::base::hash::hash64;
 use crate::base::ids::ZoneId;
 use crate::collections::table::Ref;
-use crate::machine::integrity::audit::{AuditResult, must};
-use crate::machine::limit::{hash_of_counted, hash_of_limit};
+use crate::machine::integrity::audit::{AuditResult, ensure};
+use crate::machine::limit::{counter_limit_hash, limit_name_hash};
 use crate::machine::store::queue_key::QueueKey;
 use crate::machine::work_queue::Item;
 use crate::protocol::key::Key;
@@ -63,13 +63,13 @@ pub(in crate::machine) struct Reopening {
 pub(super) type GroupEntry = (ZoneId, u64, bool, u64, u32);
 
 /// The hashes of a lock's limit, and of the lock.
-fn hashes_of(lock: &[u8]) -> (u64, u64) {
-    (hash_of_counted(lock), hash64(lock))
+fn limit_and_lock_hashes(lock: &[u8]) -> (u64, u64) {
+    (counter_limit_hash(lock), hash64(lock))
 }
 
 impl ChannelGroup {
-    fn entry(&self, at: Ref<Self>) -> GroupEntry {
-        let (limit, lock) = hashes_of(self.blocker.as_bytes());
+    fn index_entry(&self, at: Ref<Self>) -> GroupEntry {
+        let (limit, lock) = limit_and_lock_hashes(self.blocker.as_bytes());
         (
             self.zone,
             limit,
@@ -82,7 +82,7 @@ impl ChannelGroup {
 
 impl WorkQueue {
     /// The groups that may have at least this room.
-    pub(crate) fn groups_with(
+    pub(crate) fn groups_with_availability(
         &self,
         room: LockAvailability,
     ) -> impl Iterator<Item = Ref<ChannelGroup>> {
@@ -102,7 +102,7 @@ impl Items {
 
     /// Whether channels may wait at this lock.
     pub(crate) fn has_group_at(&self, zone: ZoneId, lock: &[u8]) -> bool {
-        let (limit, lock) = hashes_of(lock);
+        let (limit, lock) = limit_and_lock_hashes(lock);
         [false, true].into_iter().any(|is_open| {
             let entry = |slot| (zone, limit, is_open, lock, slot);
             let mut all = self.group_index.range(entry(0)..=entry(u32::MAX));
@@ -116,7 +116,7 @@ impl Items {
     }
 
     /// Lets the channel of this next item wait at a lock, which has this room.
-    pub(crate) fn park(&mut self, at: Ref<Item>, blocker: &Key, room: LockAvailability) {
+    pub(crate) fn park_channel(&mut self, at: Ref<Item>, blocker: &Key, room: LockAvailability) {
         let item = self.table.at(at);
         let queue = self.queues.get(item.zone, item.channel.queue());
         let known = queue.and_then(|queue| queue.groups.get(blocker)).copied();
@@ -129,44 +129,44 @@ impl Items {
             })
         });
         match known {
-            Some(known) => self.set_room(known, room),
-            None => self.enlist_group(group),
+            Some(known) => self.set_availability(known, room),
+            None => self.index_group(group),
         }
-        self.mark(at, |marks| marks.group = Some(group));
+        self.update_marks(at, |marks| marks.group = Some(group));
     }
 
     /// Takes one channel out of a group, and returns its next item. The group ends with its last one.
-    pub(crate) fn shrink(&mut self, group: Ref<ChannelGroup>) -> Option<Ref<Item>> {
+    pub(crate) fn pop_from_group(&mut self, group: Ref<ChannelGroup>) -> Option<Ref<Item>> {
         let oldest = self
             .parked
             .get(&group.raw())
             .and_then(ReadyChannels::oldest)?;
-        self.mark(oldest, |marks| marks.group = None);
+        self.update_marks(oldest, |marks| marks.group = None);
         Some(oldest)
     }
 
-    pub(crate) fn set_room(&mut self, at: Ref<ChannelGroup>, room: LockAvailability) {
+    pub(crate) fn set_availability(&mut self, at: Ref<ChannelGroup>, room: LockAvailability) {
         if self.groups.at(at).room != room {
-            self.delist_group(at);
+            self.unindex_group(at);
             self.groups.at_mut(at).room = room;
-            self.enlist_group(at);
+            self.index_group(at);
         }
     }
 
-    fn enlist_group(&mut self, at: Ref<ChannelGroup>) {
+    fn index_group(&mut self, at: Ref<ChannelGroup>) {
         let group = self.groups.at(at);
-        self.group_index.insert(group.entry(at));
-        if let Some(queue) = self.queues.named(group.zone, &group.queue) {
+        self.group_index.insert(group.index_entry(at));
+        if let Some(queue) = self.queues.find(group.zone, &group.queue) {
             let queue = self.queues.at_mut(queue);
             queue.groups.insert(group.blocker.clone(), at);
             queue.groups_by_room.insert((group.room, at.raw()));
         }
     }
 
-    fn delist_group(&mut self, at: Ref<ChannelGroup>) {
+    fn unindex_group(&mut self, at: Ref<ChannelGroup>) {
         let group = self.groups.at(at);
-        self.group_index.remove(&group.entry(at));
-        if let Some(queue) = self.queues.named(group.zone, &group.queue) {
+        self.group_index.remove(&group.index_entry(at));
+        if let Some(queue) = self.queues.find(group.zone, &group.queue) {
             let queue = self.queues.at_mut(queue);
             queue.groups.remove(&group.blocker);
             queue.groups_by_room.remove(&(group.room, at.raw()));
@@ -174,28 +174,29 @@ impl Items {
     }
 
     /// Removes a group if it is empty, and the reopenings that concern no other one.
-    pub(super) fn tidy_up_group(&mut self, at: Ref<ChannelGroup>) {
+    pub(super) fn remove_group_if_empty(&mut self, at: Ref<ChannelGroup>) {
         if self
             .parked
             .get(&at.raw())
             .is_some_and(ReadyChannels::is_empty)
         {
             self.parked.remove(&at.raw());
-            self.delist_group(at);
+            self.unindex_group(at);
             let group = self.groups.remove(at);
-            let (zone, (limit, lock)) = (group.zone, hashes_of(group.blocker.as_bytes()));
+            let (zone, (limit, lock)) =
+                (group.zone, limit_and_lock_hashes(group.blocker.as_bytes()));
             for scope in [
                 ReopenScope::Dissolve,
                 ReopenScope::Limit,
                 ReopenScope::Lock(lock),
             ] {
-                self.tidy_up_reopening(Reopening { zone, limit, scope });
+                self.remove_reopening_if_done(Reopening { zone, limit, scope });
             }
         }
     }
 
     /// Removes a reopening that has no group left.
-    fn tidy_up_reopening(&mut self, reopening: Reopening) {
+    fn remove_reopening_if_done(&mut self, reopening: Reopening) {
         if self.first_group_of(reopening).is_none()
             && let Some(at) = self.pending.remove(&reopening)
         {
@@ -205,23 +206,23 @@ impl Items {
 
     /// Opens the groups at a lock that may have more room.
     pub(crate) fn reopen_at(&mut self, zone: ZoneId, lock: &[u8]) {
-        let (limit, lock) = hashes_of(lock);
+        let (limit, lock) = limit_and_lock_hashes(lock);
         let scope = ReopenScope::Lock(lock);
         let reopening = Reopening { zone, limit, scope };
         // Usually there is only one.
         if let Some(group) = self.first_group_of(reopening) {
-            self.set_room(group, LockAvailability::All);
-            self.note(reopening);
+            self.set_availability(group, LockAvailability::All);
+            self.add_reopening(reopening);
         }
     }
 
     /// Notes that a limit or an override has changed.
     pub(crate) fn reopen_limit(&mut self, zone: ZoneId, name: &str, scope: ReopenScope) {
-        let limit = hash_of_limit(name);
-        self.note(Reopening { zone, limit, scope });
+        let limit = limit_name_hash(name);
+        self.add_reopening(Reopening { zone, limit, scope });
     }
 
-    fn note(&mut self, reopening: Reopening) {
+    fn add_reopening(&mut self, reopening: Reopening) {
         if self.first_group_of(reopening).is_some() {
             let entry = self.pending.entry(reopening);
             entry.or_insert_with(|| self.reopenings.insert(reopening));
@@ -255,10 +256,10 @@ impl Items {
         };
         match self.first_group_of(reopening) {
             Some(group) if reopening.scope == ReopenScope::Dissolve => {
-                self.shrink(group);
+                self.pop_from_group(group);
             }
-            Some(group) => self.set_room(group, LockAvailability::All),
-            None => self.tidy_up_reopening(reopening),
+            Some(group) => self.set_availability(group, LockAvailability::All),
+            None => self.remove_reopening_if_done(reopening),
         }
         true
     }
@@ -271,15 +272,15 @@ impl Items {
             let queue = self.queue(group.zone, &group.queue);
             let is_only = queue.is_some_and(|it| !it.groups.contains_key(&group.blocker));
             let has_channels = self.parked.contains_key(&at.raw());
-            must(
+            ensure(
                 is_only && has_channels,
                 "a group has the channels of a lock",
             )?;
-            self.enlist_group(at);
+            self.index_group(at);
         }
         for (at, reopening) in self.reopenings.iter() {
             let is_only = self.pending.insert(*reopening, at).is_none();
-            must(is_only, "groups are opened once")?;
+            ensure(is_only, "groups are opened once")?;
         }
         Ok(())
     }

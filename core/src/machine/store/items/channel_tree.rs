@@ -33,7 +33,7 @@ struct TreeNode {
 pub(super) struct ChannelTree(Tree);
 
 impl TreeNode {
-    fn side_of(&mut self, rank: ChannelRank) -> &mut Tree {
+    fn subtree_for(&mut self, rank: ChannelRank) -> &mut Tree {
         if rank < self.rank {
             &mut self.before
         } else {
@@ -43,7 +43,7 @@ impl TreeNode {
 
     fn summary(&self) -> WorkerVerdicts {
         let below = [&self.before, &self.after].into_iter().flatten();
-        below.fold(self.own.clone(), |all, it| all.join(&it.of_subtree))
+        below.fold(self.own.clone(), |all, it| all.merge(&it.of_subtree))
     }
 
     /// Returns whether the summary has changed. If not, those above it are still correct.
@@ -52,7 +52,7 @@ impl TreeNode {
         core::mem::replace(&mut self.of_subtree, summary) != self.of_subtree
     }
 
-    fn summarized(mut self: Box<Self>) -> Tree {
+    fn with_updated_summary(mut self: Box<Self>) -> Tree {
         self.update_summary();
         Some(self)
     }
@@ -66,11 +66,11 @@ fn split(tree: Tree, rank: ChannelRank) -> (Tree, Tree) {
     if node.rank < rank {
         let (before, after) = split(node.after.take(), rank);
         node.after = before;
-        (node.summarized(), after)
+        (node.with_updated_summary(), after)
     } else {
         let (before, after) = split(node.before.take(), rank);
         node.before = after;
-        (before, node.summarized())
+        (before, node.with_updated_summary())
     }
 }
 
@@ -78,11 +78,11 @@ fn merge(before: Tree, after: Tree) -> Tree {
     match (before, after) {
         (Some(mut before), Some(after)) if before.weight >= after.weight => {
             before.after = merge(before.after.take(), Some(after));
-            before.summarized()
+            before.with_updated_summary()
         }
         (before @ Some(_), Some(mut after)) => {
             after.before = merge(before, after.before.take());
-            after.summarized()
+            after.with_updated_summary()
         }
         (only, None) | (None, only) => only,
     }
@@ -91,10 +91,10 @@ fn merge(before: Tree, after: Tree) -> Tree {
 /// Returns whether the summary of the tree may have changed.
 fn insert(tree: &mut Tree, mut new: Box<TreeNode>) -> bool {
     if let Some(node) = tree.as_mut().filter(|node| node.weight >= new.weight) {
-        return insert(node.side_of(new.rank), new) && node.update_summary();
+        return insert(node.subtree_for(new.rank), new) && node.update_summary();
     }
     (new.before, new.after) = split(tree.take(), new.rank);
-    *tree = new.summarized();
+    *tree = new.with_updated_summary();
     true
 }
 
@@ -104,20 +104,24 @@ fn remove(tree: &mut Tree, rank: ChannelRank) -> bool {
         return false;
     };
     if node.rank != rank {
-        return remove(node.side_of(rank), rank) && node.update_summary();
+        return remove(node.subtree_for(rank), rank) && node.update_summary();
     }
     *tree = merge(node.before.take(), node.after.take());
     true
 }
 
-fn first(tree: &Tree, from: Bound<ChannelRank>, kind: Option<WorkerKindId>) -> Option<&TreeNode> {
-    let node = tree.as_deref().filter(|it| it.of_subtree.may_suit(kind))?;
+fn first_not_rejected(
+    tree: &Tree,
+    from: Bound<ChannelRank>,
+    kind: Option<WorkerKindId>,
+) -> Option<&TreeNode> {
+    let node = tree.as_deref().filter(|it| it.of_subtree.can_suit(kind))?;
     if !(from, Bound::Unbounded).contains(&node.rank) {
-        return first(&node.after, from, kind);
+        return first_not_rejected(&node.after, from, kind);
     }
-    first(&node.before, from, kind)
-        .or_else(|| node.own.may_suit(kind).then_some(node))
-        .or_else(|| first(&node.after, from, kind))
+    first_not_rejected(&node.before, from, kind)
+        .or_else(|| node.own.can_suit(kind).then_some(node))
+        .or_else(|| first_not_rejected(&node.after, from, kind))
 }
 
 impl ChannelTree {
@@ -156,23 +160,23 @@ impl ChannelTree {
         kind: Option<WorkerKindId>,
     ) -> impl Iterator<Item = (ChannelRank, Ref<Item>)> {
         core::iter::from_fn(move || {
-            let node = first(&self.0, from, kind)?;
+            let node = first_not_rejected(&self.0, from, kind)?;
             from = Bound::Excluded(node.rank);
             Some((node.rank, node.item))
         })
     }
 
     /// The content in order. `None` if a summary is wrong.
-    fn content(&self) -> Option<Vec<(ChannelRank, Ref<Item>, &WorkerVerdicts)>> {
-        let next = |last: &&TreeNode| first(&self.0, Bound::Excluded(last.rank), None);
-        let all = core::iter::successors(first(&self.0, Bound::Unbounded, None), next);
+    fn checked_entries(&self) -> Option<Vec<(ChannelRank, Ref<Item>, &WorkerVerdicts)>> {
+        let next = |last: &&TreeNode| first_not_rejected(&self.0, Bound::Excluded(last.rank), None);
+        let all = core::iter::successors(first_not_rejected(&self.0, Bound::Unbounded, None), next);
         all.map(|it| (it.of_subtree == it.summary()).then_some((it.rank, it.item, &it.own)))
             .collect()
     }
 
     /// Whether both trees have the same channels, and correct summaries.
-    pub(super) fn agrees_with(&self, other: &Self) -> bool {
-        let own = self.content();
-        own.is_some() && own == other.content()
+    pub(super) fn is_equivalent_to(&self, other: &Self) -> bool {
+        let own = self.checked_entries();
+        own.is_some() && own == other.checked_entries()
     }
 }

@@ -71,7 +71,7 @@ impl ReadyChannels {
     }
 
     /// The orders that list the channel with this hash, each with the channel's rank.
-    fn orders(
+    fn trees_with_ranks(
         &mut self,
         hash: u64,
         next: &NextItem,
@@ -82,13 +82,13 @@ impl ReadyChannels {
     }
 
     pub(super) fn insert(&mut self, hash: u64, next: &NextItem, weight: u64) {
-        for (order, rank) in self.orders(hash, next) {
+        for (order, rank) in self.trees_with_ranks(hash, next) {
             order.insert(rank, next.at, weight, next.marks.verdicts.clone());
         }
     }
 
     pub(super) fn remove(&mut self, hash: u64, next: &NextItem) {
-        for (order, rank) in self.orders(hash, next) {
+        for (order, rank) in self.trees_with_ranks(hash, next) {
             order.remove(rank);
         }
     }
@@ -123,9 +123,9 @@ impl ReadyChannels {
         first.chain(then.map(|(rank, item)| ((true, rank), item)))
     }
 
-    pub(super) fn agrees_with(&self, other: &Self) -> bool {
-        self.by_age.agrees_with(&other.by_age)
-            && self.by_priority.agrees_with(&other.by_priority)
-            && self.by_hash.agrees_with(&other.by_hash)
+    pub(super) fn is_equivalent_to(&self, other: &Self) -> bool {
+        self.by_age.is_equivalent_to(&other.by_age)
+            && self.by_priority.is_equivalent_to(&other.by_priority)
+            && self.by_hash.is_equivalent_to(&other.by_hash)
     }
 }

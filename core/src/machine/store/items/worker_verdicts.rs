@@ -12,8 +12,8 @@
 use super::Items;
 use crate::base::hash::hash64;
 use crate::base::ids::ZoneId;
-use crate::base::limits::WORKER_KINDS_KEPT;
-use crate::machine::integrity::audit::{AuditResult, must};
+use crate::base::limits::WORKER_KINDS_MAX;
+use crate::machine::integrity::audit::{AuditResult, ensure};
 use crate::protocol::key::Key;
 use crate::protocol::worker_request::WorkerRequest;
 use alloc::sync::Arc;
@@ -22,7 +22,7 @@ use alloc::vec::Vec;
 const WORD_BITS: usize = 64;
 
 /// One bit for each kind of worker.
-pub(in crate::machine) type KindBits = [u64; WORKER_KINDS_KEPT.div_ceil(WORD_BITS)];
+pub(in crate::machine) type KindBits = [u64; WORKER_KINDS_MAX.div_ceil(WORD_BITS)];
 
 /// How verdicts refer to a kind of worker.
 #[derive(Clone, Copy, Debug)]
@@ -44,31 +44,32 @@ impl WorkerVerdicts {
     }
 
     /// The arguments of [`Self::new`].
-    pub(crate) fn numbers(&self) -> (u64, KindBits) {
+    pub(crate) fn to_numbers(&self) -> (u64, KindBits) {
         self.0.as_deref().copied().unwrap_or_default()
     }
 
     /// Whether a kind accepts the channel. `None` if that is unknown.
-    pub(crate) fn of(&self, kind: WorkerKindId) -> Option<bool> {
+    pub(crate) fn for_kind(&self, kind: WorkerKindId) -> Option<bool> {
         let (_, accepting) = self.0.as_deref().filter(|it| it.0 >= kind.number)?;
         let word = accepting.get(kind.bit / WORD_BITS)?;
         Some(word >> (kind.bit % WORD_BITS) & 1 == 1)
     }
 
     /// Whether a worker of this kind has to look at the channel.
-    pub(super) fn may_suit(&self, kind: Option<WorkerKindId>) -> bool {
-        kind.and_then(|kind| self.of(kind)) != Some(false)
+    pub(super) fn can_suit(&self, kind: Option<WorkerKindId>) -> bool {
+        kind.and_then(|kind| self.for_kind(kind)) != Some(false)
     }
 
     /// The summary of both.
-    pub(super) fn join(self, other: &Self) -> Self {
-        let ((own_newest, mut accepting), (newest, others)) = (self.numbers(), other.numbers());
+    pub(super) fn merge(self, other: &Self) -> Self {
+        let ((own_newest, mut accepting), (newest, others)) =
+            (self.to_numbers(), other.to_numbers());
         let words = accepting.iter_mut().zip(others);
         words.for_each(|(word, other)| *word |= other);
         let both = (own_newest.min(newest), accepting);
-        if both == self.numbers() {
+        if both == self.to_numbers() {
             self
-        } else if both == other.numbers() {
+        } else if both == other.to_numbers() {
             other.clone()
         } else {
             Self::new(both.0, both.1)
@@ -92,7 +93,7 @@ impl WorkerKind {
     pub(crate) fn new(id: WorkerKindId, workers: Key) -> Option<Self> {
         Some(Self {
             id,
-            take: WorkerRequest::of(&workers)?,
+            take: WorkerRequest::from_key(&workers)?,
             hashes: (
                 hash64(workers.as_bytes()),
                 hash64(workers.queue().as_bytes()),
@@ -124,12 +125,12 @@ impl Items {
     }
 
     /// The kinds of a channel's queue that have no verdict on it.
-    pub(crate) fn kinds_to_ask<'a>(
+    pub(crate) fn kinds_without_verdict<'a>(
         &'a self,
         (zone, channel): (ZoneId, &Key),
         verdicts: &WorkerVerdicts,
     ) -> impl Iterator<Item = &'a WorkerKind> + use<'a> {
-        let (queue, (newest, _)) = (hash64(channel.queue().as_bytes()), verdicts.numbers());
+        let (queue, (newest, _)) = (hash64(channel.queue().as_bytes()), verdicts.to_numbers());
         let all = self.kinds_in(zone).iter().rev();
         all.take_while(move |kind| kind.id.number > newest)
             .filter(move |kind| kind.hashes.1 == queue)
@@ -142,8 +143,8 @@ impl Items {
         known: &WorkerVerdicts,
         accepts: impl Fn(&WorkerRequest) -> bool,
     ) -> WorkerVerdicts {
-        let (_, mut accepting) = known.numbers();
-        for kind in self.kinds_to_ask((zone, channel), known) {
+        let (_, mut accepting) = known.to_numbers();
+        for kind in self.kinds_without_verdict((zone, channel), known) {
             if let Some(word) = accepting.get_mut(kind.id.bit / WORD_BITS) {
                 let shift = kind.id.bit % WORD_BITS;
                 *word = *word & !(1 << shift) | u64::from(accepts(&kind.take)) << shift;
@@ -164,7 +165,7 @@ impl Items {
         });
         let all = &mut self.kinds.at_mut(at).all;
         let number = all.last().map_or(1, |newest| newest.id.number + 1);
-        let bit = if all.len() < WORKER_KINDS_KEPT {
+        let bit = if all.len() < WORKER_KINDS_MAX {
             all.len()
         } else {
             let idle = all.iter().position(|kind| !waits(&kind.workers));
@@ -176,8 +177,8 @@ impl Items {
     }
 
     /// Forgets the kinds of workers of a zone that has no items.
-    pub(super) fn tidy_up_kinds(&mut self, zone: ZoneId) {
-        if self.bytes.of(zone) == 0
+    pub(super) fn forget_kinds_if_empty(&mut self, zone: ZoneId) {
+        if self.bytes.get(zone) == 0
             && let Some(at) = self.kinds_by_zone.remove(&zone)
         {
             self.kinds.remove(at);
@@ -187,14 +188,14 @@ impl Items {
     pub(super) fn rebuild_kinds(&mut self) -> AuditResult {
         for (at, WorkerKinds { zone, all }) in self.kinds.iter() {
             let is_only = self.kinds_by_zone.insert(*zone, at).is_none();
-            let has_items = self.bytes.of(*zone) > 0;
-            must(is_only && has_items, "a zone with items has its workers")?;
+            let has_items = self.bytes.get(*zone) > 0;
+            ensure(is_only && has_items, "a zone with items has its workers")?;
             let mut bits: Vec<usize> = all.iter().map(|kind| kind.id.bit).collect();
             bits.sort_unstable();
             let numbers = all.iter().map(|kind| kind.id.number);
             let is_numbered = [0].into_iter().chain(numbers).is_sorted_by(|a, b| a < b);
             let has_bits = bits.into_iter().eq(0..all.len());
-            must(
+            ensure(
                 is_numbered && has_bits,
                 "kinds of workers can be told apart",
             )?;

@@ -4,14 +4,14 @@ use alloc::vec::Vec;
 use proptest::prelude::*;
 
 /// The number of a place's ticket says where it belongs.
-fn place(number: u32) -> QueueEntry {
+fn queue_entry(number: u32) -> QueueEntry {
     let Some((ticket, queue)) = Ref::from_raw(number + 1).zip(Ref::from_raw(1)) else {
         panic!("names begin at one");
     };
     QueueEntry {
         ticket,
         queue,
-        node: TreeLinks::alone(),
+        node: TreeLinks::unlinked(),
         next: None,
         packed_mode: PackedMode::EXCLUSIVE,
         old: None,
@@ -23,23 +23,23 @@ fn number(entries: &Table<QueueEntry>, at: Ref<QueueEntry>) -> u32 {
 }
 
 /// The tree beside a sorted list, with every question that it answers.
-fn compare(entries: &Table<QueueEntry>, root: Option<Ref<QueueEntry>>, all: &[u32]) {
-    assert!(is_sound(entries, root));
-    assert_eq!(count(entries, root) as usize, all.len());
+fn assert_matches_list(entries: &Table<QueueEntry>, root: Option<Ref<QueueEntry>>, all: &[u32]) {
+    assert!(is_consistent(entries, root));
+    assert_eq!(subtree_len(entries, root) as usize, all.len());
     assert_eq!(nth(entries, root, all.len() as u32), None);
     for (rank_is, expected) in (0..).zip(all) {
         let at = nth(entries, root, rank_is).unwrap();
         assert_eq!(number(entries, at), *expected);
         assert_eq!(rank(entries, at), rank_is);
         let next = all.get(rank_is as usize + 1).copied();
-        let after = beside(entries, at, Side::After);
+        let after = neighbour(entries, at, Side::After);
         assert_eq!(after.map(|at| number(entries, at)), next);
-        let before = after.and_then(|at| beside(entries, at, Side::Before));
+        let before = after.and_then(|at| neighbour(entries, at, Side::Before));
         assert_eq!(before, after.map(|_| at));
-        let found = last(entries, root, |place| place.ticket.raw() - 1 <= *expected);
+        let found = last_where(entries, root, |place| place.ticket.raw() - 1 <= *expected);
         assert_eq!(found, Some(at));
     }
-    assert_eq!(last(entries, root, |_| false), None);
+    assert_eq!(last_where(entries, root, |_| false), None);
 }
 
 proptest! {
@@ -51,7 +51,7 @@ proptest! {
             match (found, comes) {
                 (Err(at), true) => {
                     all.insert(at, wanted);
-                    let new = entries.insert(place(wanted));
+                    let new = entries.insert(queue_entry(wanted));
                     let is_before = |place: &QueueEntry| place.ticket.raw() - 1 < wanted;
                     root = Some(insert(&mut entries, root, new, is_before));
                 }
@@ -63,7 +63,7 @@ proptest! {
                 }
                 _ => {}
             }
-            compare(&entries, root, &all);
+            assert_matches_list(&entries, root, &all);
         }
     }
 }
@@ -80,7 +80,7 @@ fn depth(entries: &Table<QueueEntry>, at: Option<Ref<QueueEntry>>) -> u32 {
 fn a_long_queue_stays_flat() {
     let (mut entries, mut root) = (Table::default(), None);
     for number in 0..100_000 {
-        let new = entries.insert(place(number));
+        let new = entries.insert(queue_entry(number));
         root = Some(insert(&mut entries, root, new, |_| true));
     }
     // 2^17 places; a treap is about twice as deep as a tree that is balanced, or a little more.

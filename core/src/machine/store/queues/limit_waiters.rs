@@ -31,7 +31,7 @@ impl LimitWaiters {
     }
 
     /// The first claim at a limit after this turn.
-    pub(super) fn next(
+    pub(super) fn first_after(
         &self,
         limit: (ZoneId, u64),
         after: QueueKey,
@@ -44,7 +44,10 @@ impl LimitWaiters {
     }
 
     /// Whether each claim is listed once, with the turn that it has.
-    pub(super) fn is_sound(&self, turn_of: impl Fn(Ref<QueueEntry>) -> Option<QueueKey>) -> bool {
+    pub(super) fn is_consistent(
+        &self,
+        turn_of: impl Fn(Ref<QueueEntry>) -> Option<QueueKey>,
+    ) -> bool {
         let is_right =
             |(_, turn, slot): &WaiterKey| Ref::from_raw(*slot).and_then(&turn_of) == Some(*turn);
         self.ordered.len() == self.by_entry.len() && self.ordered.iter().all(is_right)

@@ -11,7 +11,7 @@ pub(super) fn one_of_each() -> Machine {
 
 /// Leaves claims without a connected client: one whose client left, one whose client comes back by
 /// itself, and one for any of two locks whose server did not answer an offer.
-fn leave_some(world: &mut World) {
+fn add_absent_waiters(world: &mut World) {
     let held = world.granted(RetryIdentity::None, acquire("any/1", Exclusive, LEASE, 0));
     world.granted(key(93), acquire("any/2", Exclusive, Lifetime::Static, 0));
     let both = claim(&[("any/1", Exclusive), ("any/2", Shared)], 60_000);
@@ -20,8 +20,8 @@ fn leave_some(world: &mut World) {
     };
     let any = Some(0);
     world.queued(key(94), Operation::Acquire(Acquire { any, ..both }));
-    world.told(RetryIdentity::None, release("any/1", held.fence));
-    world.pass(limits::ANSWER_MS);
+    world.execute_with_events(RetryIdentity::None, release("any/1", held.fence));
+    world.advance(limits::ANSWER_MS);
     world.granted(key(90), acquire("left", Exclusive, Lifetime::Static, 0));
     for (id, returns) in [(91, false), (92, true)] {
         let wait = acquire("left", Exclusive, LEASE, 60_000);
@@ -32,7 +32,7 @@ fn leave_some(world: &mut World) {
             last,
             returns,
         };
-        world.told(RetryIdentity::None, left);
+        world.execute_with_events(RetryIdentity::None, left);
     }
 }
 
@@ -43,9 +43,9 @@ pub(in crate::machine::tests) fn one_of_each_at(level: Level) -> Machine {
         snapshot_chunk_bytes: CHUNK_BYTES,
         ..Limits::default()
     };
-    let mut world = World::at(level, limits);
+    let mut world = World::at_level(level, limits);
     if level >= Level::IN_TIME {
-        leave_some(&mut world);
+        add_absent_waiters(&mut world);
     }
     let session = world.session(60_000, "host-7");
     let mut seq = 0;
@@ -55,7 +55,7 @@ pub(in crate::machine::tests) fn one_of_each_at(level: Level) -> Machine {
     };
     // Grants of every kind, with requests that are remembered by key and by number.
     let released = world.granted(key(1), lease("released"));
-    world.ask(mine(), release("released", released.fence));
+    world.execute(mine(), release("released", released.fence));
     world.granted(key(2), acquire("static", Exclusive, Lifetime::Static, 0));
     world.granted(mine(), acquire("session", Exclusive, Lifetime::Session, 0));
     world.granted(RetryIdentity::None, acquire("shared", Shared, LEASE, 0));
@@ -65,31 +65,31 @@ pub(in crate::machine::tests) fn one_of_each_at(level: Level) -> Machine {
     world.queued(mine(), acquire("static", Shared, Lifetime::Session, 60_000));
     world.queued(key(3), acquire("static", Exclusive, LEASE, 60_000));
     let (cancelled, _) = world.queued(key(4), acquire("static", Exclusive, LEASE, 60_000));
-    world.told(key(5), Operation::Cancel { ticket: cancelled });
+    world.execute_with_events(key(5), Operation::Cancel { ticket: cancelled });
     world.queued(
         RetryIdentity::None,
         acquire("static", Shared, Lifetime::Static, 60_000),
     );
-    world.ask(key(6), acquire("shared", Exclusive, LEASE, 0));
-    world.ask(mine(), lease("session"));
-    several(&mut world, &mut mine);
-    share(&mut world);
-    enter(&mut world, &mut mine);
-    convert(&mut world, &mut mine);
-    take(&mut world, &mut mine);
-    come_and_go(&mut world);
-    delay(&mut world);
-    want_back(&mut world, &mut mine);
-    hand_on(&mut world);
-    write(&mut world);
-    stand_and_pass(&mut world);
+    world.execute(key(6), acquire("shared", Exclusive, LEASE, 0));
+    world.execute(mine(), lease("session"));
+    add_multi_key_claims(&mut world, &mut mine);
+    add_shared_locks(&mut world);
+    add_reentrant_grants(&mut world, &mut mine);
+    add_conversions(&mut world, &mut mine);
+    add_forced_grants(&mut world, &mut mine);
+    add_ended_sessions(&mut world);
+    add_lock_delays(&mut world);
+    add_revoked_grants(&mut world, &mut mine);
+    add_transfer(&mut world);
+    add_metadata(&mut world);
+    add_connections_and_gates(&mut world);
     // A lock that is offered to a claim.
     let held = world.granted(RetryIdentity::None, lease("offered"));
     world.queued(
         RetryIdentity::None,
         acquire("offered", Exclusive, LEASE, 60_000),
     );
-    world.told(RetryIdentity::None, release("offered", held.fence));
+    world.execute_with_events(RetryIdentity::None, release("offered", held.fence));
     // A grant in another zone, and a new leader that extends all grants.
     world.zone = 3;
     world.granted(
@@ -114,51 +114,51 @@ pub(in crate::machine::tests) fn one_of_each_at(level: Level) -> Machine {
     for _ in 0..3 {
         world.queued(RetryIdentity::None, acquire("crowd", Shared, LEASE, 60_000));
     }
-    world.pass(1000);
+    world.advance(1000);
     world.batch(&[(RetryIdentity::None, release("crowd", crowd))]);
     world.machine
 }
 
 /// Sessions that were opened and ended by requests with a key.
-fn come_and_go(world: &mut World) {
+fn add_ended_sessions(world: &mut World) {
     let open = Operation::OpenSession {
         ttl_ms: 900,
         identifier: Bytes::new(),
         threads: false,
         grace_ms: None,
     };
-    let Answer::SessionOpened { session, .. } = world.ask(key(7), open) else {
+    let Answer::SessionOpened { session, .. } = world.execute(key(7), open) else {
         panic!("a session opens")
     };
-    world.ask(key(8), Operation::CloseSession { session });
+    world.execute(key(8), Operation::CloseSession { session });
     let session = world.session(900, "killed");
-    world.told(key(24), kill(session));
-    world.ask(key(25), Operation::CloseSession { session });
+    world.execute_with_events(key(24), kill(session));
+    world.execute(key(25), Operation::CloseSession { session });
 }
 
 /// A lock in its lock delay, a waiting claim for it, a refusal because of it, and a held lock that
 /// has a lock delay.
-fn delay(world: &mut World) {
+fn add_lock_delays(world: &mut World) {
     let fence = world
-        .granted(RetryIdentity::None, delayed(60_000, lease("lost")))
+        .granted(RetryIdentity::None, with_lock_delay(60_000, lease("lost")))
         .fence;
-    world.told(key(26), force("lost", fence));
-    world.granted(RetryIdentity::None, delayed(9_000, lease("kept")));
-    world.ask(key(27), lease("lost"));
+    world.execute_with_events(key(26), force("lost", fence));
+    world.granted(RetryIdentity::None, with_lock_delay(9_000, lease("kept")));
+    world.execute(key(27), lease("lost"));
     let waits = acquire("lost", Exclusive, LEASE, 60_000);
-    world.queued(key(28), delayed(700, waits));
+    world.queued(key(28), with_lock_delay(700, waits));
 }
 
 /// A grant that was entered three times and released once, a refusal because of it, and a
 /// re-entrant claim that waits.
-fn enter(world: &mut World, mut mine: impl FnMut() -> RetryIdentity) {
+fn add_reentrant_grants(world: &mut World, mut mine: impl FnMut() -> RetryIdentity) {
     let again = |name, mode, wait_ms| reentrant(acquire(name, mode, Lifetime::Session, wait_ms));
     let fence = world.granted(mine(), again("entered", Shared, 0)).fence;
     world.granted(mine(), again("entered", Shared, 0));
     world.granted(mine(), again("entered", Shared, 0));
-    world.ask(mine(), release("entered", fence));
-    world.ask(mine(), again("entered", Exclusive, 0));
-    world.ask(mine(), conversion("entered", fence, Exclusive));
+    world.execute(mine(), release("entered", fence));
+    world.execute(mine(), again("entered", Exclusive, 0));
+    world.execute(mine(), conversion("entered", fence, Exclusive));
     world.queued(mine(), again("static", Shared, 60_000));
 }
 
@@ -171,7 +171,7 @@ fn conversion(name: &str, fence: Fence, mode: Mode) -> Operation {
 }
 
 /// A conversion that waits, one that is offered its locks, and refusals because of them.
-fn convert(world: &mut World, mut mine: impl FnMut() -> RetryIdentity) {
+fn add_conversions(world: &mut World, mut mine: impl FnMut() -> RetryIdentity) {
     let mut read = |name| {
         let grant = world.granted(RetryIdentity::None, acquire(name, Shared, LEASE, 0));
         grant.fence
@@ -179,16 +179,16 @@ fn convert(world: &mut World, mut mine: impl FnMut() -> RetryIdentity) {
     let [one, two] = [read("converted"), read("converted")];
     let [kept, goes] = [read("upgraded"), read("upgraded")];
     world.queued(key(13), conversion("converted", one, Exclusive));
-    world.ask(key(14), conversion("converted", one, Mode::Null));
-    world.ask(key(15), conversion("converted", two, Exclusive));
-    world.ask(mine(), conversion("upgraded", kept, Shared));
+    world.execute(key(14), conversion("converted", one, Mode::Null));
+    world.execute(key(15), conversion("converted", two, Exclusive));
+    world.execute(mine(), conversion("upgraded", kept, Shared));
     world.queued(RetryIdentity::None, conversion("upgraded", kept, Exclusive));
-    world.told(RetryIdentity::None, release("upgraded", goes));
-    wait_for_itself(world);
+    world.execute_with_events(RetryIdentity::None, release("upgraded", goes));
+    add_self_deadlock(world);
 }
 
 /// Claims for several keys.
-fn several(world: &mut World, mine: &mut impl FnMut() -> RetryIdentity) {
+fn add_multi_key_claims(world: &mut World, mine: &mut impl FnMut() -> RetryIdentity) {
     world.granted(mine(), claim(&[("b/1", Exclusive), ("b/2", Shared)], 0));
     let waits = claim(&[("static", Shared), ("b/2", Exclusive)], 9000);
     world.queued(mine(), waits);
@@ -196,7 +196,7 @@ fn several(world: &mut World, mine: &mut impl FnMut() -> RetryIdentity) {
 
 /// Locks that are shared in other ways: one in two modes, and one by permits, whose capacity was
 /// changed.
-fn share(world: &mut World) {
+fn add_shared_locks(world: &mut World) {
     let permits = |n, capacity| Mode::Permits { n, capacity };
     for mode in [Mode::ProtectedWrite, Mode::ConcurrentRead] {
         world.granted(RetryIdentity::None, acquire("modes", mode, LEASE, 0));
@@ -209,56 +209,56 @@ fn share(world: &mut World) {
         key: path("permits"),
         capacity: 2,
     };
-    world.ask(key(9), resize);
+    world.execute(key(9), resize);
     world.queued(key(10), acquire("permits", permits(2, 2), LEASE, 60_000));
-    world.ask(key(11), acquire("permits", permits(1, 3), LEASE, 0));
-    world.ask(key(12), acquire("modes", permits(1, 3), LEASE, 0));
+    world.execute(key(11), acquire("permits", permits(1, 3), LEASE, 0));
+    world.execute(key(12), acquire("modes", permits(1, 3), LEASE, 0));
 }
 
 /// Grants that an operator took by force, and an attempt with a wrong fence.
-fn take(world: &mut World, mut mine: impl FnMut() -> RetryIdentity) {
+fn add_forced_grants(world: &mut World, mut mine: impl FnMut() -> RetryIdentity) {
     for (number, name) in [(20, "taken/1"), (21, "taken/2")] {
         let held = acquire(name, Exclusive, Lifetime::Session, 0);
         let fence = world.granted(mine(), held).fence;
-        world.told(key(number), force(name, fence));
+        world.execute_with_events(key(number), force(name, fence));
     }
     let fence = world.granted(RetryIdentity::None, lease("looked at")).fence;
-    world.ask(key(22), force("looked at", fence.next()));
+    world.execute(key(22), force("looked at", fence.next()));
     let forever = acquire("taken/3", Exclusive, Lifetime::Static, 0);
     let fence = world.granted(RetryIdentity::None, forever).fence;
-    world.told(key(23), force("taken/3", fence));
+    world.execute_with_events(key(23), force("taken/3", fence));
 }
 
 /// Revoked grants: a lease, and one of a session, whose conversion to more is refused.
-fn want_back(world: &mut World, mut mine: impl FnMut() -> RetryIdentity) {
+fn add_revoked_grants(world: &mut World, mut mine: impl FnMut() -> RetryIdentity) {
     let fence = world.granted(RetryIdentity::None, lease("back/1")).fence;
-    world.told(key(40), revoke("back/1", fence, 60_000));
+    world.execute_with_events(key(40), revoke("back/1", fence, 60_000));
     let held = reentrant(acquire("back/2", Shared, Lifetime::Session, 0));
     let fence = world.granted(mine(), held).fence;
-    world.told(RetryIdentity::None, revoke("back/2", fence, 0));
+    world.execute_with_events(RetryIdentity::None, revoke("back/2", fence, 0));
     let more = Operation::Convert(Convert {
         fence,
         parts: parts(&[("back/2", Exclusive)]),
         wait_ms: 0,
     });
-    world.ask(key(41), more);
+    world.execute(key(41), more);
 }
 
 /// A lock that was transferred past other claims to one without a session, and a waiting claim with
 /// a priority.
-fn hand_on(world: &mut World) {
+fn add_transfer(world: &mut World) {
     let fence = world.granted(RetryIdentity::None, lease("handed")).fence;
     let waits = || acquire("handed", Exclusive, LEASE, 60_000);
     world.queued(key(42), waits());
     let (to, _) = world.queued(key(43), waits());
-    world.queued(key(44), urgent(3, waits()));
-    world.told(key(45), transfer("handed", fence, to));
+    world.queued(key(44), with_priority(3, waits()));
+    world.execute_with_events(key(45), transfer("handed", fence, to));
 }
 
 /// Locks with metadata: a free one, one whose holder wrote it, and a tainted one, with refusals
 /// because of them. Also a claim for any of two locks, and a static lock that ends after a fixed
 /// time.
-fn write(world: &mut World) {
+fn add_metadata(world: &mut World) {
     let pairs = |name| Tags::of(&[(name, Value::U8(1))]).unwrap();
     let write = |name, value: &'static [u8]| Write {
         key: path(name),
@@ -273,7 +273,7 @@ fn write(world: &mut World) {
         labels,
         ..write("written/1", b"")
     };
-    world.ask(key(50), Operation::Write(labelled));
+    world.execute(key(50), Operation::Write(labelled));
     let ends = Lifetime::Fixed { ms: 900_000 };
     let fence = world
         .granted(
@@ -285,18 +285,18 @@ fn write(world: &mut World) {
         fence: Some(fence),
         ..write("written/2", b"10.0.0.7")
     };
-    world.ask(RetryIdentity::None, Operation::Write(with_token));
+    world.execute(RetryIdentity::None, Operation::Write(with_token));
     let moved = Write {
         expect: Some(Version::new(7)),
         ..write("written/2", b"")
     };
-    world.ask(key(51), Operation::Write(moved));
+    world.execute(key(51), Operation::Write(moved));
     let tainted = Write {
         taints: Some(pairs("broken")),
         ..write("written/3", b"")
     };
-    world.ask(RetryIdentity::None, Operation::Write(tainted));
-    world.ask(key(52), lease("written/3"));
+    world.execute(RetryIdentity::None, Operation::Write(tainted));
+    world.execute(key(52), lease("written/3"));
     let both = claim(&[("written/2", Exclusive), ("offered/not", Shared)], 60_000);
     world.granted(RetryIdentity::None, lease("offered/not"));
     let Operation::Acquire(both) = both else {
@@ -313,19 +313,19 @@ fn write(world: &mut World) {
 
 /// A session that depends on connections, and has lost its connection to one of two servers. Also
 /// gates of locks with and without metadata, and the refusal of a lower fence.
-fn stand_and_pass(world: &mut World) {
+fn add_connections_and_gates(world: &mut World) {
     let open = Operation::OpenSession {
         ttl_ms: 60_000,
         identifier: Bytes::from_static(b"host-8"),
         threads: true,
         grace_ms: Some(2_000),
     };
-    let Answer::SessionOpened { session, .. } = world.ask(RetryIdentity::None, open) else {
+    let Answer::SessionOpened { session, .. } = world.execute(RetryIdentity::None, open) else {
         panic!("a session opens")
     };
     world.node = 2;
-    world.told(RetryIdentity::None, Operation::KeepAlive { session });
-    world.told(RetryIdentity::None, Operation::Detach { session });
+    world.execute_with_events(RetryIdentity::None, Operation::KeepAlive { session });
+    world.execute_with_events(RetryIdentity::None, Operation::Detach { session });
     world.node = 1;
     let [low, high] =
         ["low", "high"].map(|name| world.granted(RetryIdentity::None, lease(name)).fence);
@@ -333,19 +333,19 @@ fn stand_and_pass(world: &mut World) {
         key: path(name),
         fence: Some(fence),
     };
-    world.told(key(60), pass("gate", high));
-    world.ask(key(61), pass("gate", low));
-    world.told(RetryIdentity::None, pass("written/1", low));
+    world.execute_with_events(key(60), pass("gate", high));
+    world.execute(key(61), pass("gate", low));
+    world.execute_with_events(RetryIdentity::None, pass("written/1", low));
 }
 
 /// A session with a single thread, and the refusal of a claim that would make it wait for itself.
-fn wait_for_itself(world: &mut World) {
-    let single = world.session_of(60_000, "", false);
+fn add_self_deadlock(world: &mut World) {
+    let single = world.session_with_threads(60_000, "", false);
     world.granted(
         numbered(single, 1, 0),
         acquire("own", Exclusive, Lifetime::Session, 0),
     );
-    world.ask(
+    world.execute(
         numbered(single, 2, 0),
         acquire("own", Exclusive, Lifetime::Session, 60_000),
     );

@@ -6,7 +6,7 @@ use crate::machine::work_queue::ItemFailure;
 
 fn failure_of(world: &World, id: ItemId) -> Option<ItemFailure> {
     let machine = &world.machine;
-    let item = machine.item_numbered(ZoneId::new(0), id).unwrap();
+    let item = machine.item_by_id(ZoneId::new(0), id).unwrap();
     machine.item_view(item, machine.stamp()).last_failure
 }
 
@@ -27,7 +27,7 @@ fn the_cause_survives_a_snapshot_and_ends_with_the_data() {
         exit_status: Some(-9),
         reason: "no disk".into(),
     };
-    world.ask(RetryIdentity::None, report);
+    world.execute(RetryIdentity::None, report);
     world.restart();
     let expected = ItemFailure::new(b"ann", Some(-9), "no disk");
     assert_eq!(failure_of(&world, id), Some(expected));
@@ -41,7 +41,7 @@ fn the_release_of_a_failed_item_has_a_reason_and_that_of_a_done_one_has_none() {
     let reason_after = |world: &mut World, name, report: fn(&Granted) -> Operation| {
         world.push(name, "data", PushOptions::default());
         let grant = take_as_ann(world);
-        world.ask(RetryIdentity::None, report(&grant));
+        world.execute(RetryIdentity::None, report(&grant));
         let mut page = world
             .machine
             .event_page(ZoneId::new(0), None, 100, |_| true);
@@ -76,10 +76,10 @@ fn an_item_that_was_retried_is_not_dropped_as_failed() {
     };
     let fail_once = |world: &mut World| {
         let grant = world.take("data");
-        world.ask(RetryIdentity::None, fail(&grant));
+        world.execute(RetryIdentity::None, fail(&grant));
     };
     fail_once(&mut world);
-    world.ask(
+    world.execute(
         RetryIdentity::None,
         Operation::RetryItem {
             queue: queue(),
@@ -89,7 +89,7 @@ fn an_item_that_was_retried_is_not_dropped_as_failed() {
     assert_eq!(world.refusal_of(remove()), Refusal::NoSuchItem);
     fail_once(&mut world);
     assert_eq!(
-        world.ask(RetryIdentity::None, remove()),
+        world.execute(RetryIdentity::None, remove()),
         Answer::ItemDropped { item }
     );
     assert_eq!(world.items(), []);
@@ -97,10 +97,10 @@ fn an_item_that_was_retried_is_not_dropped_as_failed() {
 
 #[test]
 fn the_second_level_keeps_no_failure() {
-    let mut world = World::at(Level::IN_TIME, Limits::default());
+    let mut world = World::at_level(Level::IN_TIME, Limits::default());
     let id = world.push("a", "old", PushOptions::default());
     let grant = take_as_ann(&mut world);
-    world.ask(RetryIdentity::None, fail(&grant));
+    world.execute(RetryIdentity::None, fail(&grant));
     assert_eq!(failure_of(&world, id), None);
 }
 

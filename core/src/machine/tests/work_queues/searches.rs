@@ -6,16 +6,16 @@ use crate::base::limits::DEADLOCK_SEARCHES_MAX;
 
 /// A queue in which a search passes as many stopped channels as an entry may, and two workers.
 fn world() -> (World, [TicketId; 2]) {
-    let mut world = World::at(
+    let mut world = World::at_level(
         Level::IN_TIME,
         Limits {
             deadlock_visits: 1,
             ..Limits::default()
         },
     );
-    world.limit("closed", "name", 0);
-    world.limit("closed/a", r#"name="a""#, 1);
-    world.limit("closed/b", r#"name="b""#, 1);
+    world.set_limit("closed", "name", 0);
+    world.set_limit("closed/a", r#"name="a""#, 1);
+    world.set_limit("closed/b", r#"name="b""#, 1);
     let stopped = (0..DEADLOCK_SEARCHES_MAX).map(|nth| item(&nth.to_string()));
     world.batch(&stopped.collect::<Vec<_>>());
     let workers = [(); 2].map(|()| world.queued(RetryIdentity::None, wait("")).0);
@@ -35,7 +35,7 @@ fn pushes_of_one_entry_do_not_each_search_all_channels_that_a_limit_stops() {
     assert_eq!(offers(&events), [first]);
     assert_eq!(world.inspect("a").holders.len(), 1);
     assert_eq!(world.machine.next_deadline(), Some(world.machine.stamp()));
-    assert_eq!(offers(&world.pass(0)), [second]);
+    assert_eq!(offers(&world.advance(0)), [second]);
 }
 
 #[test]
@@ -48,39 +48,39 @@ fn a_push_to_a_channel_that_a_limit_stops_causes_no_search() {
 #[test]
 fn a_permit_of_the_limit_of_another_queue_causes_no_search() {
     let (mut world, [first, _]) = world();
-    world.limit("pools", "_queue", 99);
-    world.pass(0);
+    world.set_limit("pools", "_queue", 99);
+    world.advance(0);
     let other = world.granted(RetryIdentity::None, job(r#"_queue="other""#, 0));
-    let events = world.batch(&[(RetryIdentity::None, give_back(&other)), item("a")]);
+    let events = world.batch(&[(RetryIdentity::None, release_grant(&other)), item("a")]);
     assert_eq!(offers(&events), [first]);
 }
 
 #[test]
 fn a_limit_that_stays_full_causes_no_search() {
     let (mut world, [first, _]) = world();
-    world.limit("per-repo", "repo", 2);
+    world.set_limit("per-repo", "repo", 2);
     let [holder, _] = [(); 2].map(|()| world.granted(RetryIdentity::None, job(r#"repo="web""#, 0)));
-    world.limit("per-repo", "repo", 1);
-    let events = world.batch(&[(RetryIdentity::None, give_back(&holder)), item("a")]);
+    world.set_limit("per-repo", "repo", 1);
+    let events = world.batch(&[(RetryIdentity::None, release_grant(&holder)), item("a")]);
     assert_eq!(offers(&events), [first]);
 }
 
 #[test]
 fn searches_in_each_entry_do_not_keep_a_lease_from_ending() {
     for level in [Level::IN_TIME, Level::LATEST] {
-        a_lease_ends_beside_searches(level, 2, 4, Limits::default().deadlock_visits);
+        check_expiry_beside_searches(level, 2, 4, Limits::default().deadlock_visits);
     }
 }
 
 #[test]
 fn searches_that_are_left_to_the_next_entry_do_not_keep_a_lease_from_ending() {
     for level in [Level::IN_TIME, Level::LATEST] {
-        a_lease_ends_beside_searches(level, 4, 100, 1);
+        check_expiry_beside_searches(level, 4, 100, 1);
     }
 }
 
-fn a_lease_ends_beside_searches(level: Level, workers: usize, expiry_batch: usize, visits: usize) {
-    let mut world = World::at(
+fn check_expiry_beside_searches(level: Level, workers: usize, expiry_batch: usize, visits: usize) {
+    let mut world = World::at_level(
         level,
         Limits {
             expiry_batch,
@@ -89,7 +89,7 @@ fn a_lease_ends_beside_searches(level: Level, workers: usize, expiry_batch: usiz
             ..Limits::default()
         },
     );
-    world.limit("per-repo", "_queue, repo", 9);
+    world.set_limit("per-repo", "_queue, repo", 9);
     for nth in 0..workers {
         world.queued(
             RetryIdentity::None,
@@ -104,8 +104,8 @@ fn a_lease_ends_beside_searches(level: Level, workers: usize, expiry_batch: usiz
     world.ms += 9_999;
     let jobs =
         [(); 2].map(|()| world.granted(RetryIdentity::None, job(r#"_queue="q", repo="web""#, 0)));
-    world.told(RetryIdentity::None, give_back(&jobs[0]));
+    world.execute_with_events(RetryIdentity::None, release_grant(&jobs[0]));
     world.ms += 1;
-    let (_, events) = world.told(RetryIdentity::None, give_back(&jobs[1]));
+    let (_, events) = world.execute_with_events(RetryIdentity::None, release_grant(&jobs[1]));
     assert_eq!(offers(&events), [next]);
 }

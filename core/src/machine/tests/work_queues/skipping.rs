@@ -2,7 +2,7 @@
 
 use super::workers::job;
 use super::*;
-use crate::base::limits::{CLAIM_LIMITS_MAX, SEARCH_STEPS_MAX, SELECTORS_MAX, WORKER_KINDS_KEPT};
+use crate::base::limits::{CLAIM_LIMITS_MAX, SEARCH_STEPS_MAX, SELECTORS_MAX, WORKER_KINDS_MAX};
 use crate::machine::store::RELIST_VISITS;
 use crate::protocol::log_codec;
 use core::ops::Range;
@@ -66,10 +66,10 @@ impl World {
     }
 
     /// Applies one entry, whose work must be bounded.
-    fn bounded<T>(&mut self, entry: impl FnOnce(&mut Self) -> T) -> T {
-        let before = self.machine.visits();
+    fn assert_bounded<T>(&mut self, entry: impl FnOnce(&mut Self) -> T) -> T {
+        let before = self.machine.total_visits();
         let result = entry(self);
-        let visits = self.machine.visits() - before;
+        let visits = self.machine.total_visits() - before;
         assert!(self.audits || visits <= ENTRY_VISITS_MAX, "{visits}");
         result
     }
@@ -78,7 +78,8 @@ impl World {
     fn decide(&mut self, client: RetryIdentity, operation: &Operation) -> (Answer, Vec<Event>) {
         let mut all = Vec::new();
         for _ in 0..1000 {
-            let (answer, events) = self.bounded(|world| world.told(client, operation.clone()));
+            let (answer, events) =
+                self.assert_bounded(|world| world.execute_with_events(client, operation.clone()));
             all.extend(events);
             if answer != OUTDATED {
                 return (answer, all);
@@ -94,12 +95,12 @@ impl World {
             if !self.has_work() {
                 return all;
             }
-            all.extend(self.bounded(|world| world.pass(0)));
+            all.extend(self.assert_bounded(|world| world.advance(0)));
         }
         panic!("the work never ends");
     }
 
-    fn get(&mut self, operation: &Operation) -> Granted {
+    fn acquire_granted(&mut self, operation: &Operation) -> Granted {
         match self.decide(RetryIdentity::None, operation).0 {
             Answer::Granted(grant) => grant,
             other => panic!("{other:?}"),
@@ -115,9 +116,9 @@ impl World {
     /// The visits to records that an action causes when it is done for the second time.
     fn cost(&mut self, mut action: impl FnMut(&mut Self)) -> u64 {
         action(self);
-        let before = self.machine.visits();
+        let before = self.machine.total_visits();
         action(self);
-        self.machine.visits() - before
+        self.machine.total_visits() - before
     }
 
     /// Pushes items for a host that has no worker.
@@ -131,10 +132,10 @@ impl World {
 fn costs(channels: usize, kinds: usize) -> Vec<u64> {
     let mut world = World::new();
     world.audits = false;
-    world.limit("per-tenant", "tenant", 1);
-    world.limit("per-site", "site", 1);
-    let mut holder = world.get(&job(r#"tenant="big""#, 0));
-    world.get(&job(r#"site="full""#, 0));
+    world.set_limit("per-tenant", "tenant", 1);
+    world.set_limit("per-site", "site", 1);
+    let mut holder = world.acquire_granted(&job(r#"tenant="big""#, 0));
+    world.acquire_granted(&job(r#"site="full""#, 0));
     let skipped = [
         r#"host="up", tenant="big""#,
         r#"host="up", site="full", tenant="free""#,
@@ -161,26 +162,26 @@ fn costs(channels: usize, kinds: usize) -> Vec<u64> {
         );
         costs.push(world.cost(|world| {
             world.run(&push_to(r#"host="up", tenant="small""#, 0));
-            let grant = world.get(&take);
+            let grant = world.acquire_granted(&take);
             assert_eq!(grant.key(), &channel_of(r#"host="up", tenant="small""#));
             world.run(&done(&grant));
         }));
         // The permit for which a quarter of the channels wait comes back, and is taken again.
         costs.push(world.cost(|world| {
-            world.run(&give_back(&holder));
-            holder = world.get(&take);
+            world.run(&release_grant(&holder));
+            holder = world.acquire_granted(&take);
             assert_eq!(world.decide(RetryIdentity::None, &take).0, no_item);
         }));
     }
     let unrelated = |world: &mut World| {
-        let grant = world.get(&job(r#"tenant="other""#, 0));
-        world.run(&give_back(&grant));
+        let grant = world.acquire_granted(&job(r#"tenant="other""#, 0));
+        world.run(&release_grant(&grant));
     };
     unrelated(&mut world);
-    let before = (world.machine.visits(), world.machine.locks.visits());
+    let before = (world.machine.total_visits(), world.machine.locks.visits());
     unrelated(&mut world);
     let of_locks = world.machine.locks.visits() - before.1;
-    costs.extend([world.machine.visits() - before.0 - of_locks, of_locks]);
+    costs.extend([world.machine.total_visits() - before.0 - of_locks, of_locks]);
     costs
 }
 
@@ -216,14 +217,14 @@ fn many_groups_that_have_room_cost_only_the_first_takes() {
     let cost = |tenants: usize| {
         let mut world = World::new();
         world.audits = false;
-        world.limit("per-tenant", "tenant", 0);
+        world.set_limit("per-tenant", "tenant", 0);
         let name = |n| format!("n={n}u32, tenant={}u32", n % tenants);
         world.load((0..2 * tenants).map(|n| push_to(&name(n), 0)));
         world.run(&take());
         world.run(&set("per-tenant", "tenant", Some(1)));
         let mut next = 0;
         let mut take_next = |world: &mut World| {
-            let grant = world.get(&take());
+            let grant = world.acquire_granted(&take());
             assert_eq!(grant.key(), &channel_of(&name(next)));
             world.run(&done(&grant));
             next += 1;
@@ -248,7 +249,7 @@ fn an_unfinished_take_is_not_remembered_as_answered() {
         world.run(&push_to(host, 0));
         let take = take_by(host, ChannelOrder::Oldest, 0);
         for _ in 0..2 {
-            assert_eq!(world.ask(client, take.clone()), OUTDATED);
+            assert_eq!(world.execute(client, take.clone()), OUTDATED);
             world.restart();
         }
         assert_eq!(world.granted(client, take).key(), &channel_of(host));
@@ -259,13 +260,13 @@ fn an_unfinished_take_is_not_remembered_as_answered() {
 /// come after it, and before the permit came back.
 fn searching_worker(claim: Option<Operation>) -> (World, TicketId) {
     let mut world = slow_world();
-    world.limit("per-tenant", "tenant", 1);
-    let holder = world.get(&job(r#"tenant="a""#, 0));
+    world.set_limit("per-tenant", "tenant", 1);
+    let holder = world.acquire_granted(&job(r#"tenant="a""#, 0));
     let (worker, _) = world.queued(RetryIdentity::None, wait(r#"host="up""#));
     world.push_unwanted(0..20);
     world.run(&push_to(r#"host="up", tenant="a""#, 0));
     claim.map(|claim| world.queued(RetryIdentity::None, claim));
-    world.ask(RetryIdentity::None, give_back(&holder));
+    world.execute(RetryIdentity::None, release_grant(&holder));
     assert!(world.has_work());
     world.restart();
     (world, worker)
@@ -287,8 +288,8 @@ fn no_later_claim_overtakes_a_worker_whose_search_is_unfinished() {
 #[test]
 fn a_take_behind_an_unfinished_search_gets_the_item_that_is_left() {
     let (mut world, _) = searching_worker(None);
-    world.ask(RetryIdentity::None, push_to(r#"host="up""#, 0));
-    let grant = world.get(&take_by(r#"host="up""#, ChannelOrder::Oldest, 0));
+    world.execute(RetryIdentity::None, push_to(r#"host="up""#, 0));
+    let grant = world.acquire_granted(&take_by(r#"host="up""#, ChannelOrder::Oldest, 0));
     assert_eq!(grant.key(), &channel_of(r#"host="up""#));
 }
 
@@ -296,13 +297,13 @@ fn a_take_behind_an_unfinished_search_gets_the_item_that_is_left() {
 fn a_search_does_not_delay_those_of_another_zone() {
     let mut world = World::new();
     world.audits = false;
-    world.limit("paused", "host", 0);
+    world.set_limit("paused", "host", 0);
     world.push_unwanted(0..4 * SEARCH_STEPS_MAX);
     world.run(&wait(""));
-    world.ask(RetryIdentity::None, set("paused/x", "x", Some(0)));
+    world.execute(RetryIdentity::None, set("paused/x", "x", Some(0)));
     world.zone = 1;
     world.push_unwanted(0..SEARCH_STEPS_MAX / 8);
-    world.ask(RetryIdentity::None, push_to(r#"host="up""#, 0));
+    world.execute(RetryIdentity::None, push_to(r#"host="up""#, 0));
     world.granted(
         RetryIdentity::None,
         take_by(r#"host="up""#, ChannelOrder::Oldest, 0),
@@ -316,15 +317,15 @@ fn a_kind_of_worker_does_not_inherit_the_verdicts_of_one_that_it_replaces() {
     world.push_unwanted(0..20);
     world.run(&wait("idle=any"));
     world.audits = false;
-    for n in 0..WORKER_KINDS_KEPT {
+    for n in 0..WORKER_KINDS_MAX {
         world.run(&take_by(&format!("other={n}u32"), ChannelOrder::Oldest, 0));
     }
     world.audits = true;
     world.restart();
     let kinds = world.machine.items.kinds_in(ZoneId::new(0));
-    assert_eq!((kinds.len(), kinds[0].id.number), (WORKER_KINDS_KEPT, 1));
+    assert_eq!((kinds.len(), kinds[0].id.number), (WORKER_KINDS_MAX, 1));
     for n in [18, 19] {
-        let grant = world.get(&take_by("n>=18u32", ChannelOrder::Oldest, 0));
+        let grant = world.acquire_granted(&take_by("n>=18u32", ChannelOrder::Oldest, 0));
         assert_eq!(
             grant.key(),
             &channel_of(&format!(r#"host="down", n={n}u32"#))
@@ -341,7 +342,7 @@ fn a_channel_with_too_many_limits_returns_when_one_is_removed() {
         names.join(", ")
     };
     for n in 0..=CLAIM_LIMITS_MAX {
-        world.limit(&n.to_string(), &names(n + 1), 1);
+        world.set_limit(&n.to_string(), &names(n + 1), 1);
     }
     world.run(&push_to(&names(127), 0));
     let (worker, _) = world.queued(RetryIdentity::None, wait(""));
@@ -357,7 +358,7 @@ fn explained(world: &mut World, operation: &Operation) -> DryRun {
     let (mut scan, mut slices) = (None, 0);
     loop {
         let slice = || machine.resume_dry_run(&command, &mut scan, &mut ReadBudget::new(4096));
-        let (outcome, visits) = machine.count_visits(slice);
+        let (outcome, visits) = machine.measure_visits(slice);
         assert!(visits < SEARCH_STEPS_MAX * 4, "{visits}");
         if let Poll::Ready(outcome) = outcome {
             assert!(slices > 2, "{outcome:?}");
@@ -372,7 +373,7 @@ fn a_dry_run_past_many_channels_takes_slices_and_names_the_channel_of_the_take()
     for order in ChannelOrder::ALL {
         let mut world = World::new();
         world.audits = false;
-        world.limit("per-tenant", "tenant", 0);
+        world.set_limit("per-tenant", "tenant", 0);
         world.load((0..2000).map(|n| push_to(&format!("n={n}u32"), 9)));
         world.run(&push_to(r#"host="up", tenant=1u8"#, 9));
         let take = take_by(r#"host="up""#, order, 0);
@@ -381,7 +382,11 @@ fn a_dry_run_past_many_channels_takes_slices_and_names_the_channel_of_the_take()
             world.run(&push_to(&format!(r#"host="up", n={n}u8"#), priority));
         }
         let outcome = explained(&mut world, &take);
-        assert_eq!(outcome, DryRun::Get(world.get(&take).parts), "{order:?}");
+        assert_eq!(
+            outcome,
+            DryRun::Get(world.acquire_granted(&take).parts),
+            "{order:?}"
+        );
     }
 }
 
@@ -392,11 +397,11 @@ fn a_channel_whose_item_failed_goes_behind_those_that_were_ready() {
         (Level::LATEST, ["b1", "a1", "a2"]),
     ];
     for (level, order) in orders {
-        let mut world = World::at(level, Limits::default());
+        let mut world = World::at_level(level, Limits::default());
         world.push_all(&["a1", "a2", "b1"]);
         let grant = world.take("a1");
         world.retry_ms(&grant);
-        world.pass(1000);
+        world.advance(1000);
         world.restart();
         assert_eq!(world.drain(ChannelOrder::Oldest), order);
     }
@@ -405,10 +410,10 @@ fn a_channel_whose_item_failed_goes_behind_those_that_were_ready() {
 #[test]
 fn a_reopening_ends_with_its_groups_although_no_worker_searches() {
     let (mut world, zone) = (World::new(), ZoneId::new(0));
-    world.limit("paused", "name", 0);
+    world.set_limit("paused", "name", 0);
     let item = world.push("a", "", PushOptions::default());
     assert!(world.is_idle());
-    world.limit("paused", "name", 1);
+    world.set_limit("paused", "name", 1);
     world.run(&Operation::RemoveLimit {
         name: "paused".into(),
     });

@@ -37,7 +37,7 @@ fn workers_with_different_selectors_each_reach_all_of_their_channels() {
             let next = Operation::Acquire(worker(selector, ChannelOrder::RoundRobin, 0));
             let grant = world.granted(RetryIdentity::None, next);
             taken.push(world.data_of(&grant));
-            world.ask(RetryIdentity::None, give_back(&grant));
+            world.execute(RetryIdentity::None, release_grant(&grant));
             world.restart();
         }
     }
@@ -55,7 +55,7 @@ fn the_random_order_favours_no_channel() {
         let random = Operation::Acquire(worker("", ChannelOrder::Random, 0));
         let grant = world.granted(RetryIdentity::None, random);
         taken += &world.data_of(&grant);
-        world.ask(RetryIdentity::None, give_back(&grant));
+        world.execute(RetryIdentity::None, release_grant(&grant));
     }
     for name in ['a', 'b', 'c'] {
         assert!((70..130).contains(&taken.matches(name).count()), "{taken}");
@@ -68,12 +68,17 @@ fn the_first_waiting_worker_that_accepts_a_channel_gets_it() {
     let selectors = [r#"name="z""#, r#"name>="a""#, "", ""];
     let tickets = selectors.map(|selector| world.queued(RetryIdentity::None, wait(selector)).0);
     world.restart();
-    let (_, events) = world.told(RetryIdentity::None, push("a", "a1", PushOptions::default()));
+    let (_, events) =
+        world.execute_with_events(RetryIdentity::None, push("a", "a1", PushOptions::default()));
     assert_eq!(offers(&events), [tickets[1]]);
     world.push_all(&["a2"]);
     let grant = world.confirmed(tickets[1]);
     assert_eq!(
-        offers(&world.told(RetryIdentity::None, done(&grant)).1),
+        offers(
+            &world
+                .execute_with_events(RetryIdentity::None, done(&grant))
+                .1
+        ),
         [tickets[2]]
     );
     world.push(
@@ -84,10 +89,10 @@ fn the_first_waiting_worker_that_accepts_a_channel_gets_it() {
             ..PushOptions::default()
         },
     );
-    assert_eq!(offers(&world.pass(10)), [tickets[3]]);
+    assert_eq!(offers(&world.advance(10)), [tickets[3]]);
     let view = world
         .machine
-        .work_queues(ClusterTime::ZERO)
+        .work_queue_views(ClusterTime::ZERO)
         .next()
         .unwrap()
         .1;
@@ -100,7 +105,8 @@ fn an_item_that_was_offered_to_an_absent_worker_goes_to_the_next_one() {
     let (absent, _) = world.queued(key(1), wait(""));
     world.node = 2;
     let (next, _) = world.queued(key(2), wait(""));
-    let (answer, events) = world.told(RetryIdentity::None, push("a", "a1", PushOptions::default()));
+    let (answer, events) =
+        world.execute_with_events(RetryIdentity::None, push("a", "a1", PushOptions::default()));
     assert_eq!(offers(&events), [absent]);
     let Answer::Pushed { item, .. } = answer else {
         panic!("{answer:?}");
@@ -111,19 +117,22 @@ fn an_item_that_was_offered_to_an_absent_worker_goes_to_the_next_one() {
     };
     assert_eq!(world.refusal_of(drop.clone()), Refusal::ItemTaken);
     world.restart();
-    assert_eq!(offers(&world.pass(OFFER_MS)), [next]);
+    assert_eq!(offers(&world.advance(OFFER_MS)), [next]);
     let grant = world.confirmed(next);
     assert_eq!(
         world
             .machine
-            .item_taken(ZoneId::new(0), grant.fence)
+            .item_view_by_fence(ZoneId::new(0), grant.fence)
             .unwrap()
             .attempts,
         1
     );
     assert_eq!(world.refusal_of(drop), Refusal::ItemTaken);
     world.node = 1;
-    assert!(matches!(world.ask(key(1), wait("")), Answer::Queued { .. }));
+    assert!(matches!(
+        world.execute(key(1), wait("")),
+        Answer::Queued { .. }
+    ));
 }
 
 #[test]
@@ -131,7 +140,10 @@ fn a_wait_without_an_item_says_so() {
     let mut world = World::new();
     let (ticket, _) = world.queued(RetryIdentity::None, wait(""));
     let refused = Answer::Refused(Refusal::NoItem);
-    assert_eq!(ends(&world.pass(3_600_000)), [(ticket, refused)]);
+    assert_eq!(
+        ended_tickets(&world.advance(3_600_000)),
+        [(ticket, refused)]
+    );
     assert!(world.machine.workers.is_empty());
 }
 
@@ -147,7 +159,7 @@ fn a_tainted_channel_waits_for_a_worker_that_tolerates_it_or_for_the_end_of_the_
         })
     };
     for name in ["a", "b"] {
-        world.ask(RetryIdentity::None, taint(name, &taints));
+        world.execute(RetryIdentity::None, taint(name, &taints));
     }
     let (plain, _) = world.queued(RetryIdentity::None, wait(""));
     let tolerant = Acquire {
@@ -156,11 +168,16 @@ fn a_tainted_channel_waits_for_a_worker_that_tolerates_it_or_for_the_end_of_the_
     };
     let (tolerant, _) = world.queued(RetryIdentity::None, Operation::Acquire(tolerant));
     world.restart();
-    let (_, events) = world.told(RetryIdentity::None, push("a", "a1", PushOptions::default()));
+    let (_, events) =
+        world.execute_with_events(RetryIdentity::None, push("a", "a1", PushOptions::default()));
     assert_eq!(offers(&events), [tolerant]);
     world.push_all(&["b1"]);
     assert_eq!(
-        offers(&world.told(RetryIdentity::None, taint("b", &Tags::NONE)).1),
+        offers(
+            &world
+                .execute_with_events(RetryIdentity::None, taint("b", &Tags::NONE))
+                .1
+        ),
         [plain]
     );
 }
@@ -168,31 +185,40 @@ fn a_tainted_channel_waits_for_a_worker_that_tolerates_it_or_for_the_end_of_the_
 #[test]
 fn limits_hold_for_the_items_of_a_queue() {
     let mut world = World::new();
-    world.limit("pool", r#"_queue="q""#, 2);
-    world.limit("not-b", r#"name="b""#, 0);
+    world.set_limit("pool", r#"_queue="q""#, 2);
+    world.set_limit("not-b", r#"name="b""#, 0);
     world.push_all(&["a", "b", "c", "d"]);
     let (first, _) = (world.take("a"), world.take("c"));
     let [next, last] = [(); 2].map(|()| world.queued(RetryIdentity::None, wait("")).0);
     assert_eq!(
-        offers(&world.told(RetryIdentity::None, done(&first)).1),
+        offers(
+            &world
+                .execute_with_events(RetryIdentity::None, done(&first))
+                .1
+        ),
         [next]
     );
     let grant = world.confirmed(next);
     assert_eq!(world.data_of(&grant), "d");
-    world.limit("not-b", r#"name="b""#, 1);
-    let (_, events) = world.told(RetryIdentity::None, set("pool/b", r#"name="b""#, Some(1)));
+    world.set_limit("not-b", r#"name="b""#, 1);
+    let (_, events) =
+        world.execute_with_events(RetryIdentity::None, set("pool/b", r#"name="b""#, Some(1)));
     assert_eq!(offers(&events), [last]);
 }
 
 #[test]
 fn a_permit_that_another_claim_gives_back_wakes_a_worker() {
     let mut world = World::new();
-    world.limit("per-name", "name", 1);
+    world.set_limit("per-name", "name", 1);
     let job = world.granted(RetryIdentity::None, job(r#"name="a""#, 0));
     world.push_all(&["a1"]);
     let (ticket, _) = world.queued(RetryIdentity::None, wait(""));
     assert_eq!(
-        offers(&world.told(RetryIdentity::None, give_back(&job)).1),
+        offers(
+            &world
+                .execute_with_events(RetryIdentity::None, release_grant(&job))
+                .1
+        ),
         [ticket]
     );
 }
@@ -211,14 +237,15 @@ fn workers_and_claims_get_the_permits_of_a_limit_in_the_order_of_their_arrival()
     // With the second pairs, the claims wait for a limit that the workers do not use.
     for text in [r#"name="a""#, r#"host="h", name="a""#] {
         let mut world = World::new();
-        world.limit("per-host", "host", 1);
-        world.limit("per-name", "name", 1);
+        world.set_limit("per-host", "host", 1);
+        world.set_limit("per-name", "name", 1);
         let mut holder = world.granted(RetryIdentity::None, job(text, 0));
         world.push_all(&["a1"]);
         let claim = || job(text, 60_000);
         let waiting = [claim(), wait(""), claim(), wait("")];
         for ticket in waiting.map(|it| world.queued(RetryIdentity::None, it).0) {
-            let (_, events) = world.told(RetryIdentity::None, give_back(&holder));
+            let (_, events) =
+                world.execute_with_events(RetryIdentity::None, release_grant(&holder));
             assert_eq!(offers(&events), [ticket], "{text}");
             holder = world.confirmed(ticket);
         }
@@ -228,7 +255,7 @@ fn workers_and_claims_get_the_permits_of_a_limit_in_the_order_of_their_arrival()
 #[test]
 fn a_busy_channel_does_not_keep_a_limit_from_an_earlier_worker() {
     let mut world = World::new();
-    world.limit("pool", r#"_queue="q""#, 1);
+    world.set_limit("pool", r#"_queue="q""#, 1);
     // This name sorts before those of counters, so that a release wakes the channel first.
     let busy = Key::channel("q", Some(&pairs(r#"Name="busy""#))).unwrap();
     for _ in 0..2 {
@@ -236,14 +263,18 @@ fn a_busy_channel_does_not_keep_a_limit_from_an_earlier_worker() {
         if let Operation::Push { channel, .. } = &mut item {
             channel.clone_from(&busy);
         }
-        world.ask(RetryIdentity::None, item);
+        world.execute(RetryIdentity::None, item);
     }
     let grant = world.take("busy");
     world.push_all(&["a1"]);
     let (earlier, _) = world.queued(RetryIdentity::None, wait(r#"name="a""#));
     world.queued(RetryIdentity::None, wait(""));
     assert_eq!(
-        offers(&world.told(RetryIdentity::None, done(&grant)).1),
+        offers(
+            &world
+                .execute_with_events(RetryIdentity::None, done(&grant))
+                .1
+        ),
         [earlier]
     );
 }

@@ -9,7 +9,7 @@ fn parts_of(name: &str, mode: Mode) -> LockSet {
 
 impl Workload {
     /// What a holder of the selected lock was granted, or what any earlier holder was.
-    fn held(&self, a: u8, b: u8) -> Option<(Fence, LockSet)> {
+    fn pick_grant(&self, a: u8, b: u8) -> Option<(Fence, LockSet)> {
         let name = path(["a", "b", "c", "c"][a as usize % 4]);
         let now = self.machine.stamp();
         let view = self.machine.lock_view(ZoneId::new(0), &name, now);
@@ -24,7 +24,7 @@ impl Workload {
     /// A conversion of a random grant, mostly to other modes for its own keys.
     pub(super) fn conversion(&self, a: u8, b: u8, c: u8) -> Operation {
         let (fence, held) = self
-            .held(a, c)
+            .pick_grant(a, c)
             .unwrap_or_else(|| (Fence::new(5), parts(a, c)));
         let take = 1 + usize::from(b >> 5) % held.count();
         let part = |(at, part): (usize, &Part)| {
@@ -58,7 +58,7 @@ impl Workload {
 
     /// Claims of one of three permits, conversions to two, and a reduction of the capacity to two.
     /// Some of the conversions then wait for each other.
-    pub(super) fn of_few_permits(&self, b: u8, c: u8) -> Operation {
+    pub(super) fn scarce_permits_operation(&self, b: u8, c: u8) -> Operation {
         let now = self.machine.stamp();
         let view = self.machine.lock_view(ZoneId::new(0), &path("c"), now);
         let holder = view.holders.get(b as usize % view.holders.len().max(1));

@@ -51,7 +51,7 @@ impl EventSearch {
     ) -> Poll<EventPage> {
         let none = ZoneHistory::default();
         let history = machine.history(self.zone);
-        let forgotten = history.map_or(machine.histories.since, ZoneHistory::forgotten);
+        let forgotten = history.map_or(machine.histories.since, ZoneHistory::last_forgotten);
         let (history, end) = (history.unwrap_or(&none), self.end);
         let Some(asked) = self.after else {
             let earlier = match self.visited {
@@ -59,27 +59,29 @@ impl EventSearch {
                 None => history.heads.partition_point(|head| head.moment <= end),
             };
             let heads = history.heads.range(..earlier).rev();
-            let is_full = ready!(self.visit((history, heads), (is_meant, passes), budget));
+            let is_full = ready!(self.collect_events((history, heads), (is_meant, passes), budget));
             self.found.reverse();
             // A client that asked for this many knows that there may be earlier ones.
             self.is_cut = EventId::default() < forgotten && !is_full;
-            return Poll::Ready(self.page(end));
+            return Poll::Ready(self.build_page(end));
         };
         let from = self.visited.unwrap_or(asked);
         let has_gap = from < forgotten;
         // A page has no gap between its events. The next page reports it.
         let goes_on = has_gap && !self.found.is_empty() || {
             self.is_cut |= has_gap;
-            let heads = history.after(from).take_while(|head| head.moment <= end);
-            ready!(self.visit((history, heads), (is_meant, passes), budget))
+            let heads = history
+                .events_after(from)
+                .take_while(|head| head.moment <= end);
+            ready!(self.collect_events((history, heads), (is_meant, passes), budget))
         };
         let last = self.found.last().map(|event| event.moment);
         let upto = last.filter(|_| goes_on).unwrap_or(end).max(asked);
-        Poll::Ready(self.page(upto))
+        Poll::Ready(self.build_page(upto))
     }
 
     /// Adds the events that fit in one answer, at least one. Returns whether more follow.
-    fn visit<'a>(
+    fn collect_events<'a>(
         &mut self,
         (history, heads): (&ZoneHistory, impl Iterator<Item = &'a EventHead>),
         (is_meant, passes): (&impl Fn(&[u8]) -> bool, usize),
@@ -87,15 +89,15 @@ impl EventSearch {
     ) -> Poll<bool> {
         for head in heads {
             let key = history.key(head);
-            budget.count_passes(key, passes);
+            budget.charge_passes(key, passes);
             if is_meant(key) {
-                self.bytes += head.len();
+                self.bytes += head.text_len();
                 let has_room = self.found.len() < self.limit && self.bytes <= HISTORY_ANSWER_BYTES;
                 if !has_room && !self.found.is_empty() {
                     return Poll::Ready(true);
                 }
-                budget.count_row(head.len());
-                self.found.push(history.transition(head));
+                budget.charge_row(head.text_len());
+                self.found.push(history.to_event(head));
             }
             self.visited = Some(head.moment);
             ready!(budget.poll());
@@ -103,7 +105,7 @@ impl EventSearch {
         Poll::Ready(false)
     }
 
-    fn page(&mut self, upto: EventId) -> EventPage {
+    fn build_page(&mut self, upto: EventId) -> EventPage {
         EventPage {
             transitions: core::mem::take(&mut self.found),
             upto,
@@ -122,6 +124,6 @@ impl Machine {
         is_meant: impl Fn(&[u8]) -> bool,
     ) -> EventPage {
         let mut search = EventSearch::new(self, zone, after, limit);
-        ReadBudget::unlimited(|budget| search.resume(self, (&is_meant, 1), budget))
+        ReadBudget::run_to_completion(|budget| search.resume(self, (&is_meant, 1), budget))
     }
 }

@@ -9,7 +9,7 @@ const OTHER: u64 = 8;
 fn server() -> Digests {
     let mut digests = Digests::default();
     for slot in 1..=100 {
-        digests.note(digest(slot, ME));
+        digests.record_local(digest(slot, ME));
     }
     digests
 }
@@ -23,15 +23,15 @@ fn at(ms: u64) -> HostTime {
     HostTime::ZERO.plus(core::time::Duration::from_millis(ms))
 }
 
-fn hear(digests: &mut Digests, ms: u64, node: u64, word: StateDigest) {
+fn receive_digest(digests: &mut Digests, ms: u64, node: u64, word: StateDigest) {
     let from = (NodeId::new(node), Boot::new(1));
-    digests.hear(at(ms), from, word);
+    digests.on_peer_digest(at(ms), from, word);
 }
 
 #[test]
 fn two_that_are_left_and_differ_stop_both() {
     let mut digests = server();
-    hear(&mut digests, 0, 2, digest(50, OTHER));
+    receive_digest(&mut digests, 0, 2, digest(50, OTHER));
     assert_eq!(digests.wake_at(), Some(at(0).plus(ELECTION_TIMEOUT)));
 }
 
@@ -40,9 +40,9 @@ fn two_that_are_left_and_differ_stop_both() {
 fn the_matching_digest_of_a_peer_that_is_down_still_counts() {
     for (agreed, is_alone) in [(60, false), (50, false), (49, true)] {
         let mut digests = server();
-        hear(&mut digests, 0, 3, digest(agreed, ME));
-        hear(&mut digests, 1_000, 2, digest(50, OTHER));
-        assert_eq!(digests.is_alone(at(1_000)), is_alone, "{agreed}");
+        receive_digest(&mut digests, 0, 3, digest(agreed, ME));
+        receive_digest(&mut digests, 1_000, 2, digest(50, OTHER));
+        assert_eq!(digests.is_outvoted(at(1_000)), is_alone, "{agreed}");
     }
 }
 
@@ -50,29 +50,29 @@ fn the_matching_digest_of_a_peer_that_is_down_still_counts() {
 #[test]
 fn a_peer_that_is_down_no_longer_counts_as_differing() {
     let mut digests = server();
-    hear(&mut digests, 0, 2, digest(50, OTHER));
-    assert!(digests.is_alone(at(0)));
-    assert!(!digests.is_alone(at(0).plus(CHECK_QUORUM)));
+    receive_digest(&mut digests, 0, 2, digest(50, OTHER));
+    assert!(digests.is_outvoted(at(0)));
+    assert!(!digests.is_outvoted(at(0).plus(CHECK_QUORUM)));
 }
 
 #[test]
 fn a_lagging_peer_is_waited_for() {
     let mut digests = server();
-    hear(&mut digests, 0, 3, digest(10, ME));
-    hear(&mut digests, 0, 2, digest(50, OTHER));
-    assert!(!digests.is_alone(at(0)));
-    hear(&mut digests, 1, 3, digest(50, OTHER));
-    assert!(digests.is_alone(at(1)));
+    receive_digest(&mut digests, 0, 3, digest(10, ME));
+    receive_digest(&mut digests, 0, 2, digest(50, OTHER));
+    assert!(!digests.is_outvoted(at(0)));
+    receive_digest(&mut digests, 1, 3, digest(50, OTHER));
+    assert!(digests.is_outvoted(at(1)));
 }
 
 /// The state that a server reads from its disk may be correct again.
 #[test]
 fn a_restarted_peer_is_compared_afresh() {
     let mut digests = server();
-    hear(&mut digests, 0, 2, digest(50, OTHER));
-    digests.hear(at(1), (NodeId::new(2), Boot::new(2)), digest(50, ME));
+    receive_digest(&mut digests, 0, 2, digest(50, OTHER));
+    digests.on_peer_digest(at(1), (NodeId::new(2), Boot::new(2)), digest(50, ME));
     assert_eq!(digests.wake_at(), None);
-    hear(&mut digests, 2, 2, digest(51, OTHER));
+    receive_digest(&mut digests, 2, 2, digest(51, OTHER));
     assert_eq!(digests.wake_at(), None, "a late word of its earlier start");
 }
 
@@ -80,10 +80,10 @@ fn a_restarted_peer_is_compared_afresh() {
 #[test]
 fn a_digest_from_ahead_waits() {
     let mut digests = server();
-    hear(&mut digests, 0, 2, digest(101, OTHER));
-    hear(&mut digests, 1, 2, digest(105, OTHER));
+    receive_digest(&mut digests, 0, 2, digest(101, OTHER));
+    receive_digest(&mut digests, 1, 2, digest(105, OTHER));
     assert_eq!(digests.wake_at(), None);
-    digests.note(digest(101, ME));
-    hear(&mut digests, 2, 2, digest(109, OTHER));
-    assert!(digests.is_alone(at(2)));
+    digests.record_local(digest(101, ME));
+    receive_digest(&mut digests, 2, 2, digest(109, OTHER));
+    assert!(digests.is_outvoted(at(2)));
 }

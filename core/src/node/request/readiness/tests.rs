@@ -27,53 +27,59 @@ fn changed(shared: &SharedConfig, slot: u64, members_min: u8) -> SharedConfig {
         members_min,
         leader_location: String::new(),
     });
-    let expect = shared.mark().change;
+    let expect = shared.version().change;
     let at = Slot::new(slot);
     shared
         .apply(at, ClusterTime::ZERO, "", expect, &change)
         .unwrap()
 }
 
-fn hear(peers: &mut PeerReports, ms: u64, peer: u64, mark: ConfigVersion, shared: &SharedConfig) {
-    peers.hear(at(ms), NodeId::new(peer), mark, shared);
+fn receive_report(
+    peers: &mut PeerReports,
+    ms: u64,
+    peer: u64,
+    mark: ConfigVersion,
+    shared: &SharedConfig,
+) {
+    peers.on_ping(at(ms), NodeId::new(peer), mark, shared);
 }
 
 #[test]
 fn a_server_that_agrees_takes_clients() {
     let shared = changed(&genesis(), 5, 0);
     let mut peers = PeerReports::default();
-    assert_eq!(peers.refusal(at(0), &shared, QUORUM), None);
-    hear(&mut peers, 0, 2, shared.mark(), &shared);
-    hear(&mut peers, 0, 3, genesis().mark(), &shared);
-    assert_eq!(peers.refusal(at(0), &shared, QUORUM), None);
+    assert_eq!(peers.not_ready_reason(at(0), &shared, QUORUM), None);
+    receive_report(&mut peers, 0, 2, shared.version(), &shared);
+    receive_report(&mut peers, 0, 3, genesis().version(), &shared);
+    assert_eq!(peers.not_ready_reason(at(0), &shared, QUORUM), None);
 }
 
 #[test]
 fn one_that_stays_behind_takes_none_until_it_has_learned() {
     let (old, new) = (genesis(), changed(&genesis(), 5, 0));
-    let newer = new.mark();
+    let newer = new.version();
     let mut peers = PeerReports::default();
     for ms in [0, 500, 999] {
-        hear(&mut peers, ms, 2, newer, &old);
-        assert_eq!(peers.refusal(at(ms), &old, QUORUM), None, "{ms}");
+        receive_report(&mut peers, ms, 2, newer, &old);
+        assert_eq!(peers.not_ready_reason(at(ms), &old, QUORUM), None, "{ms}");
     }
-    hear(&mut peers, 1000, 2, newer, &old);
+    receive_report(&mut peers, 1000, 2, newer, &old);
     let behind = Some(NotReady::Behind { newer });
-    assert_eq!(peers.refusal(at(1000), &old, QUORUM), behind);
-    assert_eq!(peers.refusal(at(1000), &new, QUORUM), None);
+    assert_eq!(peers.not_ready_reason(at(1000), &old, QUORUM), behind);
+    assert_eq!(peers.not_ready_reason(at(1000), &new, QUORUM), None);
 }
 
 #[test]
 fn of_two_histories_the_smaller_one_takes_no_clients() {
     let (ours, theirs) = (changed(&genesis(), 5, 0), changed(&genesis(), 5, 1));
-    let other = theirs.mark();
+    let other = theirs.version();
     let mut peers = PeerReports::default();
-    hear(&mut peers, 0, 2, other, &ours);
+    receive_report(&mut peers, 0, 2, other, &ours);
     let forked = Some(NotReady::Forked { other });
-    assert_eq!(peers.refusal(at(0), &ours, QUORUM), forked);
+    assert_eq!(peers.not_ready_reason(at(0), &ours, QUORUM), forked);
     // With a quorum on the side of this server, the other one is wrong.
-    hear(&mut peers, 0, 3, ours.mark(), &ours);
-    assert_eq!(peers.refusal(at(0), &ours, QUORUM), None);
+    receive_report(&mut peers, 0, 3, ours.version(), &ours);
+    assert_eq!(peers.not_ready_reason(at(0), &ours, QUORUM), None);
 }
 
 #[test]
@@ -81,14 +87,14 @@ fn the_policy_says_how_many_must_be_heard() {
     let shared = changed(&genesis(), 5, 3);
     let mut peers = PeerReports::default();
     let alone = |members| Some(NotReady::Alone { members, wanted: 3 });
-    hear(&mut peers, 0, 2, shared.mark(), &shared);
-    assert_eq!(peers.refusal(at(0), &shared, QUORUM), alone(2));
-    hear(&mut peers, 0, 3, shared.mark(), &shared);
-    assert_eq!(peers.refusal(at(0), &shared, QUORUM), None);
+    receive_report(&mut peers, 0, 2, shared.version(), &shared);
+    assert_eq!(peers.not_ready_reason(at(0), &shared, QUORUM), alone(2));
+    receive_report(&mut peers, 0, 3, shared.version(), &shared);
+    assert_eq!(peers.not_ready_reason(at(0), &shared, QUORUM), None);
     // Neither a server that is no member counts, nor a peer that has fallen silent.
-    hear(&mut peers, 400, 9, shared.mark(), &shared);
-    hear(&mut peers, 400, 2, shared.mark(), &shared);
-    assert_eq!(peers.refusal(at(500), &shared, QUORUM), alone(2));
+    receive_report(&mut peers, 400, 9, shared.version(), &shared);
+    receive_report(&mut peers, 400, 2, shared.version(), &shared);
+    assert_eq!(peers.not_ready_reason(at(500), &shared, QUORUM), alone(2));
 }
 
 #[test]
@@ -98,13 +104,13 @@ fn a_draining_server_takes_no_clients() {
         ..PeerReports::default()
     };
     let draining = Some(NotReady::Draining);
-    assert_eq!(peers.refusal(at(0), &genesis(), QUORUM), draining);
+    assert_eq!(peers.not_ready_reason(at(0), &genesis(), QUORUM), draining);
     let never = ConfigVersion {
         change: ChangeId::new(9),
         hash: 0,
     };
-    hear(&mut peers, 0, 2, never, &genesis());
-    assert_eq!(peers.refusal(at(0), &genesis(), QUORUM), draining);
+    receive_report(&mut peers, 0, 2, never, &genesis());
+    assert_eq!(peers.not_ready_reason(at(0), &genesis(), QUORUM), draining);
 }
 
 #[test]
@@ -112,10 +118,10 @@ fn one_that_says_something_newer_does_not_stop_a_quorum_that_agrees() {
     let (old, new) = (genesis(), changed(&genesis(), 5, 0));
     let mut peers = PeerReports::default();
     for ms in [0, 1000] {
-        hear(&mut peers, ms, 2, new.mark(), &old);
-        hear(&mut peers, ms, 3, old.mark(), &old);
+        receive_report(&mut peers, ms, 2, new.version(), &old);
+        receive_report(&mut peers, ms, 3, old.version(), &old);
     }
-    assert_eq!(peers.refusal(at(1000), &old, QUORUM), None);
+    assert_eq!(peers.not_ready_reason(at(1000), &old, QUORUM), None);
 }
 
 #[test]

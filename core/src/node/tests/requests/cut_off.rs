@@ -29,7 +29,7 @@ const FULL_DISK: Fault = (3, |world| {
             space: DiskSpace::Full,
         },
     );
-    world.ask(2, RetryIdentity::None, acquire("missed", 0));
+    world.submit(2, RetryIdentity::None, acquire("missed", 0));
 });
 
 fn lock(path: &str, mode: Mode) -> LockSet {
@@ -44,7 +44,7 @@ fn claim(parts: LockSet, life: Lifetime) -> ClientRequest {
 }
 
 fn hold(world: &mut World, parts: LockSet) -> Proof {
-    let tag = world.ask(2, RetryIdentity::None, claim(parts, Lifetime::Static));
+    let tag = world.submit(2, RetryIdentity::None, claim(parts, Lifetime::Static));
     world.run(MS);
     proof(&grant(world, tag))
 }
@@ -95,9 +95,9 @@ fn open_requests(
     claims: &[(RetryIdentity, ClientRequest)],
 ) -> [Vec<Tag>; 2] {
     let ask =
-        |(client, ask): &(RetryIdentity, ClientRequest)| world.ask(node, *client, ask.clone());
+        |(client, ask): &(RetryIdentity, ClientRequest)| world.submit(node, *client, ask.clone());
     let mut waits: Vec<Tag> = claims.iter().map(ask).collect();
-    waits.push(world.ask(node, RetryIdentity::None, acquire("a", HOUR_MS)));
+    waits.push(world.submit(node, RetryIdentity::None, acquire("a", HOUR_MS)));
     world.run(MS * 50);
     let (ticket, position) = (ticket(world, waits[0]), 1);
     let (prefix, selector) = (path_prefix("quiet"), None);
@@ -106,7 +106,7 @@ fn open_requests(
         events(Scope::Locks { prefix, selector }),
         watch(Watched::Position { ticket, position }),
     ];
-    let watches = watches.map(|ask| world.ask(node, RetryIdentity::None, ask));
+    let watches = watches.map(|ask| world.submit(node, RetryIdentity::None, ask));
     [waits, watches.into()]
 }
 
@@ -120,9 +120,9 @@ fn every_open_request_ends_in_time_and_claims_keep_their_tickets() {
         let tickets: Vec<TicketId> = waits.iter().map(|tag| ticket(&world, *tag)).collect();
         fault(&mut world);
         let (proof, to) = (owned, tickets[0]);
-        let transfer = world.ask(node, key(9), ClientRequest::Transfer { proof, to });
+        let transfer = world.submit(node, key(9), ClientRequest::Transfer { proof, to });
         let key = Key::from_path("a").unwrap();
-        let read = world.ask(
+        let read = world.submit(
             node,
             RetryIdentity::None,
             ClientRequest::Read(Query::Inspect { key }),
@@ -143,7 +143,7 @@ fn every_open_request_ends_in_time_and_claims_keep_their_tickets() {
         assert!(world.reply(transfer).is_some(), "case {case}");
         assert_eq!(world.nodes[&node].view().queued[1..], [0; 3]);
         for ((client, ask), before) in claims.into_iter().zip(tickets) {
-            let again = world.ask(2, client, ask);
+            let again = world.submit(2, client, ask);
             world.run(MS * 50);
             assert_eq!(ticket(&world, again), before, "case {case}");
         }
@@ -161,7 +161,7 @@ fn an_election_ends_no_request() {
     world.run(MS * 1_000);
     // A stream of events begins its next watch at any time.
     let quiet = Scope::Lock(Key::from_path("quiet").unwrap());
-    open.push(world.ask(3, RetryIdentity::None, events(quiet)));
+    open.push(world.submit(3, RetryIdentity::None, events(quiet)));
     world.run(MS * 1_000);
     world.cut.clear();
     world.run(CUT_OFF_NOTICE * 2);
@@ -178,7 +178,7 @@ fn a_request_that_could_not_be_sent_waits_for_the_link_or_has_changed_nothing() 
         world.cut.extend([(1, 3), (3, 1)]);
         world.run(MS * 500);
         assert_eq!(world.nodes[&3].view().leader, Some(NodeId::new(1)));
-        let tag = world.ask(3, RetryIdentity::None, acquire("a", 0));
+        let tag = world.submit(3, RetryIdentity::None, acquire("a", 0));
         if is_mended {
             world.cut.clear();
             world.run(MS * 50);
@@ -186,7 +186,7 @@ fn a_request_that_could_not_be_sent_waits_for_the_link_or_has_changed_nothing() 
         } else {
             world.run(CUT_OFF_NOTICE - MS * 500);
             assert_eq!(world.reply(tag), NO_QUORUM);
-            let tag = world.ask(3, RetryIdentity::None, acquire("a", 0));
+            let tag = world.submit(3, RetryIdentity::None, acquire("a", 0));
             assert_eq!(world.reply(tag), NO_QUORUM);
         }
     }
@@ -200,14 +200,14 @@ fn a_server_that_returns_takes_nothing_from_clients_that_moved() {
         let held = hold(&mut world, lock("a", Mode::Exclusive));
         let claim = || claim(lock("a", Mode::Exclusive), Lifetime::Static);
         for client in [key(1), RetryIdentity::None, key(2)] {
-            world.ask(node, client, claim());
+            world.submit(node, client, claim());
         }
         world.run(MS);
-        world.ask(2, key(3), claim());
+        world.submit(2, key(3), claim());
         fault(&mut world);
         world.run(CUT_OFF_NOTICE);
-        let [second, first] = [key(2), key(1)].map(|client| world.ask(2, client, claim()));
-        world.ask(2, RetryIdentity::None, ClientRequest::release(held));
+        let [second, first] = [key(2), key(1)].map(|client| world.submit(2, client, claim()));
+        world.submit(2, RetryIdentity::None, ClientRequest::release(held));
         world.run(MS * 50);
         let first = grant(&world, first);
         world.cut.clear();
@@ -215,7 +215,7 @@ fn a_server_that_returns_takes_nothing_from_clients_that_moved() {
         let lock = view(&mut world, node, "a");
         assert_eq!((lock.holders.len(), lock.waiters.len()), (1, 2));
         assert_eq!(lock.holders[0].fence, first.0.fence);
-        world.ask(
+        world.submit(
             2,
             RetryIdentity::None,
             ClientRequest::release(proof(&first)),
@@ -240,7 +240,7 @@ fn many_callers_are_dismissed_in_several_steps() {
     world.run(MS * 50);
     world.isolate(3);
     world.run(MS * 500);
-    world.now = world.now.plus(LEADER_PATIENCE);
+    world.now = world.now.plus(LEADERLESS_TIMEOUT);
     for left in [1, 0] {
         assert!(world.nodes[&3].wake_at() <= Some(world.now));
         world.step(3, Input::Tick);

@@ -4,7 +4,7 @@ use super::super::rights::samples;
 use super::*;
 use crate::base::limits::DEDUPE_MS;
 
-fn timed(
+fn submit_with_timing(
     world: &mut World,
     node: u64,
     (client, ask): (RetryIdentity, ClientRequest),
@@ -51,9 +51,9 @@ fn push() -> (RetryIdentity, ClientRequest) {
 }
 
 /// Lets time pass, and then writes an entry.
-fn pass_busily(world: &mut World, time: Duration) {
+fn advance_and_write_entry(world: &mut World, time: Duration) {
     world.run(time);
-    world.ask(1, RetryIdentity::None, acquire("other", 0));
+    world.submit(1, RetryIdentity::None, acquire("other", 0));
     world.run(MS * 50);
 }
 
@@ -61,11 +61,11 @@ fn pass_busily(world: &mut World, time: Duration) {
 fn a_copy_that_arrives_after_its_key_is_forgotten_is_not_executed() {
     let mut world = cluster();
     let sent = after(applied(&world));
-    let first = timed(&mut world, 2, push(), sent);
+    let first = submit_with_timing(&mut world, 2, push(), sent);
     assert!(matches!(world.answer(first), Answer::Pushed { .. }));
     world.run(Duration::from_millis(DEDUPE_MS) * 2);
     for node in 1..=3 {
-        let copy = timed(&mut world, node, push(), sent);
+        let copy = submit_with_timing(&mut world, node, push(), sent);
         index_for_retry(&world, copy);
     }
 }
@@ -74,7 +74,7 @@ fn a_copy_that_arrives_after_its_key_is_forgotten_is_not_executed() {
 fn every_change_that_could_do_harm_is_refused_when_it_is_late() {
     let mut world = cluster();
     let old = applied(&world);
-    pass_busily(&mut world, REQUEST_PATIENCE + MS * 200);
+    advance_and_write_entry(&mut world, REQUEST_TIMEOUT + MS * 200);
     let before = applied(&world);
     let is_exempt = |ask: &ClientRequest| {
         matches!(
@@ -86,7 +86,7 @@ fn every_change_that_could_do_harm_is_refused_when_it_is_late() {
     };
     for ask in samples("a") {
         if !ask.is_read() && !is_exempt(&ask) {
-            let tag = timed(&mut world, 2, (RetryIdentity::None, ask), after(old));
+            let tag = submit_with_timing(&mut world, 2, (RetryIdentity::None, ask), after(old));
             assert_eq!(index_for_retry(&world, tag), before);
         }
     }
@@ -99,9 +99,9 @@ fn every_change_that_waited_too_long_at_its_server_is_refused() {
         arrived: Some(world.now),
         ..RequestTiming::default()
     };
-    world.run(REQUEST_PATIENCE);
+    world.run(REQUEST_TIMEOUT);
     for ask in samples("a").into_iter().filter(|ask| !ask.is_read()) {
-        let tag = timed(&mut world, 2, (RetryIdentity::None, ask), timing);
+        let tag = submit_with_timing(&mut world, 2, (RetryIdentity::None, ask), timing);
         assert_eq!(world.reply(tag), Some(&Reply::Failed(Failure::Stalled)));
     }
 }
@@ -113,9 +113,9 @@ fn the_time_at_a_server_counts_from_the_arrival() {
         arrived: Some(world.now),
         ..RequestTiming::default()
     };
-    world.run(REQUEST_PATIENCE - MS * 1_000);
+    world.run(REQUEST_TIMEOUT - MS * 1_000);
     world.is_lost = |_, message| matches!(message, Message::Forward { .. });
-    let tag = timed(&mut world, 2, push(), timing);
+    let tag = submit_with_timing(&mut world, 2, push(), timing);
     world.run(MS * 1_000);
     assert_eq!(world.reply(tag), Some(&Reply::Failed(Failure::Unknown)));
 }
@@ -127,9 +127,9 @@ fn the_index_of_a_refusal_is_in_time_however_long_the_cluster_was_idle() {
         let mut world = cluster();
         let old = applied(&world);
         world.run(Duration::from_secs(idle));
-        let first = timed(&mut world, 2, push(), after(old));
+        let first = submit_with_timing(&mut world, 2, push(), after(old));
         let index = index_for_retry(&world, first);
-        let retry = timed(&mut world, 3, push(), after(index));
+        let retry = submit_with_timing(&mut world, 3, push(), after(index));
         assert!(matches!(world.answer(retry), Answer::Pushed { .. }));
     }
 }
@@ -138,9 +138,9 @@ fn the_index_of_a_refusal_is_in_time_however_long_the_cluster_was_idle() {
 fn the_log_refuses_a_request_that_became_late_behind_its_server() {
     let mut world = cluster();
     let sent = after(applied(&world));
-    pass_busily(&mut world, REQUEST_PATIENCE - MS * 1_500);
+    advance_and_write_entry(&mut world, REQUEST_TIMEOUT - MS * 1_500);
     world.is_lost = |_, message| matches!(message, Message::Forward { .. });
-    let tag = timed(&mut world, 2, push(), sent);
+    let tag = submit_with_timing(&mut world, 2, push(), sent);
     world.run(MS * 2_000);
     world.is_lost = |_, _| false;
     world.run(MS * 6_000);
@@ -151,7 +151,7 @@ fn the_log_refuses_a_request_that_became_late_behind_its_server() {
 fn a_renewal_that_reaches_its_server_late_does_not_shorten_the_lease() {
     for follows in [None, Some(0)] {
         let mut world = cluster();
-        let tag = world.ask(2, RetryIdentity::None, acquire("a", 0));
+        let tag = world.submit(2, RetryIdentity::None, acquire("a", 0));
         world.run(MS * 50);
         let held = proof(&grant(&world, tag));
         let mut renew = |ttl_ms, follows| {
@@ -161,7 +161,7 @@ fn a_renewal_that_reaches_its_server_late_does_not_shorten_the_lease() {
                 ..RequestTiming::default()
             };
             let ask = ClientRequest::Renew { proof, ttl_ms };
-            timed(&mut world, 3, (RetryIdentity::None, ask), timing);
+            submit_with_timing(&mut world, 3, (RetryIdentity::None, ask), timing);
             view(&mut world, 1, "a").holders[0].remaining_ms.unwrap()
         };
         assert!(renew(60_000, None) > 59_000);

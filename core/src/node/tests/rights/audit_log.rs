@@ -9,7 +9,7 @@ fn the_audit_log_hears_of_refusals_and_of_what_the_token_key_and_admins_do() {
     let mut told = |principal, ask: ClientRequest| {
         world.notes.clear();
         world.principal = principal;
-        let tag = world.ask(1, RetryIdentity::None, ask);
+        let tag = world.submit(1, RetryIdentity::None, ask);
         world.run(MS * 20);
         assert!(world.reply(tag).is_some());
         let notes = world.notes.iter().map(|(_, note)| note);
@@ -36,7 +36,7 @@ fn the_audit_log_hears_of_refusals_and_of_what_the_token_key_and_admins_do() {
             cause: cause(),
         })
     };
-    let allow = || configured(ChangeId::new(1), Change::RemoveUser("read".into()));
+    let allow = || configure_request(ChangeId::new(1), Change::RemoveUser("read".into()));
     // Everyday requests are not logged.
     assert_eq!(told(key_of("lock"), acquire("deploy/prod", 0)), []);
     assert_eq!(told(key_of("force"), force()), []);

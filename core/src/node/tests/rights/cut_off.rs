@@ -1,7 +1,7 @@
 //! Servers that cannot reach the leader, or each other, while users ask them for locks.
 
-use super::guessed_ids::{ask_in, session_with};
-use super::recheck::{LOCK, is_free, only_another_key, rule};
+use super::guessed_ids::{claim_in_session, session_with};
+use super::recheck::{LOCK, is_free, replace_api_keys, rule};
 use super::*;
 use crate::base::ids::RequestId;
 use crate::base::limits::CONFIG_HISTORY_MAX;
@@ -9,7 +9,7 @@ use crate::config::Policy;
 
 /// Three servers, and the user `ci`, who may lock `deploy/*`. Returns a server besides the first one
 /// that does not lead.
-fn three() -> (World, u64) {
+fn cluster_with_user() -> (World, u64) {
     let mut world = World::new(3);
     world.run(MS * 2_000);
     add_user(&mut world, "ci", rule("ci").right);
@@ -17,25 +17,25 @@ fn three() -> (World, u64) {
     (world, if leader == 3 { 2 } else { 3 })
 }
 
-fn ask_at(world: &mut World, node: u64, lock: &str) -> Tag {
+fn claim_at(world: &mut World, node: u64, lock: &str) -> Tag {
     world.principal = key_of("ci");
-    let tag = world.ask(node, RetryIdentity::None, acquire(lock, 0));
+    let tag = world.submit(node, RetryIdentity::None, acquire(lock, 0));
     world.principal = Principal::Local;
     tag
 }
 
 #[test]
 fn a_user_waits_for_the_next_leader_like_a_client_without_a_key() {
-    let (mut world, asked) = three();
+    let (mut world, asked) = cluster_with_user();
     world.isolate(world.leader());
     let without_leader = world.cut.len();
     world.isolate(asked);
     while world.nodes[&asked].view().leader.is_some() {
         world.run(MS * 10);
     }
-    let allowed = ask_at(&mut world, asked, LOCK);
+    let allowed = claim_at(&mut world, asked, LOCK);
     // An operator may have allowed this one lately.
-    let other = ask_at(&mut world, asked, "billing/7");
+    let other = claim_at(&mut world, asked, "billing/7");
     assert_eq!(world.reply(other), Some(&Reply::Failed(Failure::NoQuorum)));
     world.cut.truncate(without_leader);
     world.run(MS * 2_000);
@@ -47,12 +47,12 @@ fn a_server_that_was_cut_off_gets_no_lock_for_a_user_that_lost_its_right() {
     let changes = [
         Change::Disallow(rule("ci")),
         Change::RemoveUser("ci".into()),
-        only_another_key("ci"),
+        replace_api_keys("ci"),
     ];
     for change in changes {
-        let (mut world, far) = three();
+        let (mut world, far) = cluster_with_user();
         world.isolate(far);
-        let tag = ask_at(&mut world, far, LOCK);
+        let tag = claim_at(&mut world, far, LOCK);
         configure(&mut world, change.clone());
         world.run(MS * 2_000);
         assert_eq!(world.reply(tag), None);
@@ -76,13 +76,13 @@ fn heal(world: &mut World) {
 
 #[test]
 fn a_replaced_api_key_gets_no_lock_by_asking_twice() {
-    let (mut world, far) = three();
+    let (mut world, far) = cluster_with_user();
     world.isolate(far);
     world.principal = key_of("ci");
     let client = RetryIdentity::Key(RequestId::new(7));
-    let tags = [(); 2].map(|()| world.ask(far, client, acquire(LOCK, 0)));
+    let tags = [(); 2].map(|()| world.submit(far, client, acquire(LOCK, 0)));
     world.principal = Principal::Local;
-    configure(&mut world, only_another_key("ci"));
+    configure(&mut world, replace_api_keys("ci"));
     heal(&mut world);
     for tag in tags {
         let reply = world.reply(tag);
@@ -94,9 +94,9 @@ fn a_replaced_api_key_gets_no_lock_by_asking_twice() {
 
 #[test]
 fn other_changes_do_not_hide_that_a_right_was_removed() {
-    let (mut world, far) = three();
+    let (mut world, far) = cluster_with_user();
     world.is_lost = |_, message| matches!(message, Message::Forward { .. });
-    let tag = ask_at(&mut world, far, LOCK);
+    let tag = claim_at(&mut world, far, LOCK);
     configure(&mut world, Change::Disallow(rule("ci")));
     for _ in 0..CONFIG_HISTORY_MAX {
         configure(&mut world, Change::Policy(Policy::default()));
@@ -112,14 +112,14 @@ fn other_changes_do_not_hide_that_a_right_was_removed() {
 #[test]
 fn a_server_that_was_cut_off_ends_no_session_without_the_right() {
     for is_removed in [true, false] {
-        let (mut world, far) = three();
+        let (mut world, far) = cluster_with_user();
         add_user(&mut world, "olga", right(Verb::Force, "deploy/*", Some(0)));
         let session = session_with(&mut world, "", LOCK);
         world.run(MS * 200);
         world.isolate(far);
         world.principal = key_of("olga");
         let cause = cause();
-        let tag = world.ask(
+        let tag = world.submit(
             far,
             RetryIdentity::None,
             ClientRequest::Kill(Kill { session, cause }),
@@ -129,7 +129,7 @@ fn a_server_that_was_cut_off_ends_no_session_without_the_right() {
         if is_removed {
             configure(&mut world, Change::RemoveUser("olga".into()));
         } else {
-            ask_in(&mut world, "", (session, 2), "secret/x");
+            claim_in_session(&mut world, "", (session, 2), "secret/x");
         }
         heal(&mut world);
         assert!(world.reply(tag).is_some(), "{is_removed}");
@@ -139,19 +139,19 @@ fn a_server_that_was_cut_off_ends_no_session_without_the_right() {
 
 #[test]
 fn a_replaced_api_key_makes_no_lease_longer() {
-    let (mut world, far) = three();
+    let (mut world, far) = cluster_with_user();
     let proof = granted(&mut world, "ci", acquire(LOCK, 0));
     world.run(MS * 200);
     world.isolate(far);
     world.principal = key_of("ci");
     let ttl_ms = Some(3_600_000);
-    world.ask(
+    world.submit(
         far,
         RetryIdentity::None,
         ClientRequest::Renew { proof, ttl_ms },
     );
     world.principal = Principal::Local;
-    configure(&mut world, only_another_key("ci"));
+    configure(&mut world, replace_api_keys("ci"));
     heal(&mut world);
     world.run(MS * 30_000);
     assert!(is_free(&world));
@@ -159,13 +159,13 @@ fn a_replaced_api_key_makes_no_lease_longer() {
 
 #[test]
 fn a_request_whose_caller_left_is_not_kept() {
-    let (mut world, far) = three();
+    let (mut world, far) = cluster_with_user();
     world.isolate(far);
-    let tag = ask_at(&mut world, far, LOCK);
+    let tag = claim_at(&mut world, far, LOCK);
     let is_kept = |world: &World| {
         alloc::format!("{:?}", world.nodes[&far].pending).contains("to_check: Some")
     };
     assert!(is_kept(&world));
-    world.step(far, gone(tag));
+    world.step(far, caller_gone(tag));
     assert!(!is_kept(&world));
 }

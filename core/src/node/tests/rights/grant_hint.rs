@@ -6,7 +6,7 @@ use alloc::format;
 use alloc::string::ToString;
 
 /// The locks in the command of a refusal, as a server reads them from an admin.
-fn advised(target: DeniedTarget) -> Right {
+fn advised_right(target: DeniedTarget) -> Right {
     let forbidden = Forbidden {
         user: "ci".into(),
         verb: Verb::Lock,
@@ -42,16 +42,20 @@ fn the_advised_right_is_valid_and_covers_all_that_the_request_takes() {
         let [asked, taken] = [asked, taken].map(|lock| Key::from_text(&lock).unwrap());
         let mut world = World::new(1);
         world.run(MS * 50);
-        add_user(&mut world, "ci", advised(DeniedTarget::Lock(asked.clone())));
-        let rights = world.nodes[&1].view().machine.shared().rights();
-        let reach = rights.reach("ci", Verb::Lock, Some(ZoneId::new(0)));
+        add_user(
+            &mut world,
+            "ci",
+            advised_right(DeniedTarget::Lock(asked.clone())),
+        );
+        let rights = world.nodes[&1].view().machine.shared_config().rights();
+        let reach = rights.permitted_locks("ci", Verb::Lock, Some(ZoneId::new(0)));
         for lock in [asked, taken] {
             let is_private = lock.is_private_for("ci", rights, &reach);
-            assert!(reach.has(lock.as_bytes()) && !is_private, "{lock}");
+            assert!(reach.contains(lock.as_bytes()) && !is_private, "{lock}");
         }
     }
     for target in [DeniedTarget::AnyLock, DeniedTarget::OtherLock] {
-        assert_eq!(advised(target), right(Verb::Lock, "*", Some(0)));
+        assert_eq!(advised_right(target), right(Verb::Lock, "*", Some(0)));
     }
 }
 
@@ -61,6 +65,6 @@ fn a_name_that_no_zone_can_have_is_in_no_refusal() {
         zone: "x\nusers changed".into(),
         ask: Box::new(acquire("deploy/prod", 0)),
     };
-    let reply = ask_as(&mut world(), "lock", ask);
+    let reply = request_as(&mut world(), "lock", ask);
     assert_eq!(reply, Reply::Failed(Failure::NoSuchZone));
 }

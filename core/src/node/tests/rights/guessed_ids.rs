@@ -8,7 +8,7 @@ use core::mem::discriminant;
 const HIDDEN: &str = "billing/7";
 
 /// Numbers that the next entries may give to claims and sessions.
-fn coming(world: &World) -> impl Iterator<Item = u64> + use<> {
+fn upcoming_ids(world: &World) -> impl Iterator<Item = u64> + use<> {
     let applied = world.nodes[&1].view().applied.get();
     (1..=6).map(move |later| (applied + later) << 12)
 }
@@ -28,10 +28,10 @@ fn a_user_learns_nothing_of_a_claim_that_comes_after_the_query() {
             wait_ms: 1_000,
         })
     };
-    let asked: Vec<Tag> = coming(&world)
-        .map(|number| world.ask(1, RetryIdentity::None, watch(number)))
+    let asked: Vec<Tag> = upcoming_ids(&world)
+        .map(|number| world.submit(1, RetryIdentity::None, watch(number)))
         .collect();
-    let waits = ask_as(&mut world, "", acquire(HIDDEN, 10_000));
+    let waits = request_as(&mut world, "", acquire(HIDDEN, 10_000));
     let Reply::Decided {
         answer: Answer::Queued { ticket, .. },
         ..
@@ -44,7 +44,7 @@ fn a_user_learns_nothing_of_a_claim_that_comes_after_the_query() {
     let heard: Vec<&Reply> = heard.collect();
     let is_none = |reply: &&Reply| matches!(reply, Reply::Position { place: None, .. });
     assert!(!heard.is_empty() && heard.iter().all(is_none), "{heard:?}");
-    let known = ask_as(
+    let known = request_as(
         &mut world,
         "",
         ClientRequest::Stale(Query::Position { ticket }),
@@ -70,12 +70,12 @@ fn only_a_right_for_all_locks_ends_a_session_without_locks() {
         let cause = cause();
         ClientRequest::Kill(Kill { session, cause })
     };
-    let hidden = refusal(ask_as(&mut world, "force", kill()));
+    let hidden = refusal(request_as(&mut world, "force", kill()));
     assert_eq!(hidden, Refusal::NoSuchSession);
     add_user(&mut world, "force", right(Verb::Read, "*", Some(0)));
-    assert!(is_forbidden(&ask_as(&mut world, "force", kill())));
+    assert!(is_forbidden(&request_as(&mut world, "force", kill())));
     add_user(&mut world, "force", right(Verb::Force, "*", Some(0)));
-    let Reply::Decided { answer, .. } = ask_as(&mut world, "force", kill()) else {
+    let Reply::Decided { answer, .. } = request_as(&mut world, "force", kill()) else {
         panic!("the log answers");
     };
     assert!(matches!(answer, Answer::Killed { .. }), "{answer:?}");
@@ -105,9 +105,9 @@ fn what_is_not_there_yet_is_not_taken_from_others() {
     let asks: [(&str, &dyn Fn(u64) -> ClientRequest); 3] =
         [("lock", &cancel), ("force", &kill), ("force", &force)];
     for (user, ask) in asks {
-        let ask = ask(coming(&world).next().unwrap());
+        let ask = ask(upcoming_ids(&world).next().unwrap());
         let applied = world.nodes[&1].view().applied;
-        let refused = refusal(ask_as(&mut world, user, ask.clone()));
+        let refused = refusal(request_as(&mut world, user, ask.clone()));
         assert_eq!(
             world.nodes[&1].view().applied,
             applied,
@@ -115,7 +115,7 @@ fn what_is_not_there_yet_is_not_taken_from_others() {
         );
         // Users who may see all locks get the same answer from the log.
         for user in ["admin", ""] {
-            let usual = refusal(ask_as(&mut world, user, ask.clone()));
+            let usual = refusal(request_as(&mut world, user, ask.clone()));
             assert_eq!(discriminant(&refused), discriminant(&usual), "{ask:?}");
         }
     }
@@ -161,8 +161,8 @@ fn a_made_up_token_and_a_guessed_fence_tell_nothing_of_hidden_grants() {
             other => alloc::format!("{other:?}"),
         };
         let (of_hidden, of_none) = (
-            said(ask_as(&mut world, user, ask.clone())),
-            said(ask_as(&mut world, user, of_none)),
+            said(request_as(&mut world, user, ask.clone())),
+            said(request_as(&mut world, user, of_none)),
         );
         assert_eq!(of_hidden, of_none, "{ask:?}");
     }
@@ -172,7 +172,7 @@ fn a_made_up_token_and_a_guessed_fence_tell_nothing_of_hidden_grants() {
 fn a_claim_that_is_explained_is_as_unknown_as_one_that_never_was() {
     let mut world = world();
     granted(&mut world, "", acquire(HIDDEN, 0));
-    let waits = ask_as(&mut world, "", acquire(HIDDEN, 10_000));
+    let waits = request_as(&mut world, "", acquire(HIDDEN, 10_000));
     let Reply::Decided {
         answer: Answer::Queued { ticket, .. },
         ..
@@ -183,7 +183,7 @@ fn a_claim_that_is_explained_is_as_unknown_as_one_that_never_was() {
     let mut explain = |ticket| {
         let ask = Box::new(ClientRequest::Cancel { ticket });
         let is_stale = true;
-        match ask_as(&mut world, "lock", ClientRequest::Explain { ask, is_stale }) {
+        match request_as(&mut world, "lock", ClientRequest::Explain { ask, is_stale }) {
             Reply::DryRun { outcome, .. } => outcome,
             other => panic!("{other:?}"),
         }
@@ -199,7 +199,7 @@ fn users_name_their_requests_without_regard_to_each_other() {
     let client = RetryIdentity::Key(RequestId::new(17));
     let mut ask = |user, lock: &str| {
         world.principal = key_of(user);
-        let tag = world.ask(1, client, acquire(lock, 0));
+        let tag = world.submit(1, client, acquire(lock, 0));
         world.run(MS * 20);
         match world.answer(tag) {
             Answer::Granted(grant) => Ok(grant.fence),
@@ -225,7 +225,7 @@ pub(super) fn session_with(world: &mut World, user: &str, lock: &str) -> Session
         threads: false,
         grace_ms: None,
     };
-    let opened = ask_as(world, user, open);
+    let opened = request_as(world, user, open);
     let Reply::Decided {
         answer: Answer::SessionOpened { session, .. },
         ..
@@ -233,13 +233,13 @@ pub(super) fn session_with(world: &mut World, user: &str, lock: &str) -> Session
     else {
         panic!("{opened:?}");
     };
-    let held = ask_in(world, user, (session, 1), lock);
+    let held = claim_in_session(world, user, (session, 1), lock);
     assert!(matches!(held, Answer::Granted(_)), "{held:?}");
     session
 }
 
 /// A session requests a lock, and waits for it if necessary.
-pub(super) fn ask_in(
+pub(super) fn claim_in_session(
     world: &mut World,
     user: &str,
     (id, seq): (SessionId, u64),
@@ -259,7 +259,7 @@ pub(super) fn ask_in(
         wait_ms: 10_000,
         ..Acquire::of(part, Lifetime::Session)
     });
-    let tag = world.ask(1, client, claim);
+    let tag = world.submit(1, client, claim);
     world.run(MS * 20);
     world.principal = Principal::Local;
     world.answer(tag).clone()
@@ -272,9 +272,9 @@ fn a_deadlock_names_no_holders_of_hidden_locks() {
         let own = session_with(&mut world, user, "deploy/a");
         let near = session_with(&mut world, "", "deploy/b");
         let far = session_with(&mut world, "", "secret/x");
-        ask_in(&mut world, "", (near, 2), "secret/x");
-        ask_in(&mut world, "", (far, 2), "deploy/a");
-        let refused = ask_in(&mut world, user, (own, 2), "deploy/b");
+        claim_in_session(&mut world, "", (near, 2), "secret/x");
+        claim_in_session(&mut world, "", (far, 2), "deploy/a");
+        let refused = claim_in_session(&mut world, user, (own, 2), "deploy/b");
         let Answer::Refused(Refusal::Deadlock { by }) = refused else {
             panic!("{refused:?}");
         };
@@ -290,7 +290,7 @@ fn listed_behind_hidden(world: &mut World) -> usize {
         limit: 10,
         ..Listing::default()
     };
-    match ask_as(world, "read", ClientRequest::Read(Query::List(listing))) {
+    match request_as(world, "read", ClientRequest::Read(Query::List(listing))) {
         Reply::Locks { page, .. } => page.locks.len(),
         other => panic!("{other:?}"),
     }
@@ -302,10 +302,10 @@ fn a_page_does_not_tell_how_many_wait_for_a_hidden_lock() {
     for lock in ["deploy/a", HIDDEN] {
         granted(&mut world, "", acquire(lock, 0));
     }
-    ask_as(&mut world, "", acquire("deploy/a", 60_000));
+    request_as(&mut world, "", acquire("deploy/a", 60_000));
     let before = listed_behind_hidden(&mut world);
     for _ in 0..2 {
-        ask_as(&mut world, "", acquire(HIDDEN, 60_000));
+        request_as(&mut world, "", acquire(HIDDEN, 60_000));
     }
     assert_eq!(listed_behind_hidden(&mut world), before);
 }

@@ -20,7 +20,7 @@ fn is_allowed(rules: &[(usize, usize, usize)], user: usize, verb: Verb, lock: &s
     })
 }
 
-fn asked(kind: usize, lock: &str) -> ClientRequest {
+fn request_of_kind(kind: usize, lock: &str) -> ClientRequest {
     let key = path(lock);
     match kind {
         0 => acquire(lock, 0),
@@ -43,7 +43,7 @@ fn asked(kind: usize, lock: &str) -> ClientRequest {
 }
 
 proptest! {
-    #![proptest_config(crate::base::test_cases::cases(48))]
+    #![proptest_config(crate::base::test_cases::config_with_cases(48))]
 
     /// The log gets exactly those requests of users that rules allow.
     #[test]
@@ -67,7 +67,7 @@ proptest! {
             if is_allowed(&rules, user, verb, LOCKS[lock]) {
                 expected.push((users[user], kind, path(LOCKS[lock])));
             }
-            ask_as(&mut world, users[user], asked(kind, LOCKS[lock]));
+            request_as(&mut world, users[user], request_of_kind(kind, LOCKS[lock]));
         }
         let entries = world.disks[&1].records.iter().filter_map(|record| match record {
             Record::Accepted { entry, .. } => Some(entry),

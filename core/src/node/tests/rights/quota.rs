@@ -18,16 +18,16 @@ fn limit(world: &mut World, user: &str, locks: u32, rate: u32) {
 }
 
 /// The right to lock, limited to so many changes per second.
-fn rated(locks: &str, rate: u32) -> Right {
+fn rate_limited_right(locks: &str, rate: u32) -> Right {
     let mut right = right(Verb::Lock, locks, Some(0));
     right.quota.rate = NonZeroU32::new(rate);
     right
 }
 
 /// A service sends a request on behalf of its user `other`.
-fn ask_for(world: &mut World, other: &str, service: &str, ask: ClientRequest) -> Reply {
+fn request_on_behalf(world: &mut World, other: &str, service: &str, ask: ClientRequest) -> Reply {
     world.on_behalf_of = Some(other.into());
-    let reply = ask_as(world, service, ask);
+    let reply = request_as(world, service, ask);
     world.on_behalf_of = None;
     reply
 }
@@ -45,7 +45,7 @@ fn a_user_begins_so_much_in_a_second_and_keeps_what_there_is() {
     limit(&mut world, "lock", 0, 2);
     let proof = granted(&mut world, "lock", acquire("deploy/a", 0));
     granted(&mut world, "lock", acquire("deploy/b", 0));
-    let refused = failure(ask_as(&mut world, "lock", acquire("deploy/c", 0)));
+    let refused = failure(request_as(&mut world, "lock", acquire("deploy/c", 0)));
     let text = "user lock may start 2 changes a second in zone default; an admin can allow more: \
                 tenure user allow 'lock' 'lock LOCKS' --rate N";
     assert_eq!(refused.to_string(), text);
@@ -55,7 +55,7 @@ fn a_user_begins_so_much_in_a_second_and_keeps_what_there_is() {
         ttl_ms: None,
     };
     for ask in [renew, ClientRequest::Release { proof, all: false }] {
-        let reply = ask_as(&mut world, "lock", ask);
+        let reply = request_as(&mut world, "lock", ask);
         assert!(matches!(reply, Reply::Decided { .. }), "{reply:?}");
     }
     world.run(MS * 500);
@@ -69,7 +69,7 @@ fn session_of(world: &mut World, user: &str) -> SessionId {
         threads: true,
         grace_ms: None,
     };
-    match ask_as(world, user, open) {
+    match request_as(world, user, open) {
         Reply::Decided {
             answer: Answer::SessionOpened { session, .. },
             ..
@@ -81,7 +81,7 @@ fn session_of(world: &mut World, user: &str) -> SessionId {
 /// The answer to a claim of the user `lock`, by which a retry is recognized.
 fn claimed(world: &mut World, client: RetryIdentity, lock: &str) -> Reply {
     world.principal = key_of("lock");
-    let tag = world.ask(1, client, acquire(lock, 60_000));
+    let tag = world.submit(1, client, acquire(lock, 60_000));
     world.run(MS * 20);
     world.principal = Principal::Local;
     world.reply(tag).expect("it is answered").clone()
@@ -138,7 +138,8 @@ fn a_request_that_is_sent_again_does_not_count() {
 fn a_service_has_its_rights_and_each_of_its_users_a_quota() {
     let mut world = world();
     limit(&mut world, "lock", 1, 0);
-    let take = |world: &mut World, other, lock| ask_for(world, other, "lock", acquire(lock, 0));
+    let take =
+        |world: &mut World, other, lock| request_on_behalf(world, other, "lock", acquire(lock, 0));
     // Otherwise a user could get around its limits by inventing names.
     let Failure::Forbidden(no) = failure(take(&mut world, "alice", "deploy/a")) else {
         panic!("the right is limited")
@@ -165,12 +166,17 @@ fn a_service_has_its_rights_and_each_of_its_users_a_quota() {
         panic!("bob may not")
     };
     assert_eq!(no.user, "lock+bob");
-    let me = ask_for(&mut world, "bob", "lock", ClientRequest::Me);
+    let me = request_on_behalf(&mut world, "bob", "lock", ClientRequest::Me);
     assert!(
         matches!(me, Reply::Me { user, rights, .. } if user == "lock+bob" && rights.len() == 1)
     );
     for (other, user) in [("bob", ""), ("", "lock"), ("a+b", "lock")] {
-        let refused = failure(ask_for(&mut world, other, user, ClientRequest::Me));
+        let refused = failure(request_on_behalf(
+            &mut world,
+            other,
+            user,
+            ClientRequest::Me,
+        ));
         assert!(matches!(refused, Failure::Invalid(_)), "{refused:?}");
     }
 }
@@ -178,7 +184,7 @@ fn a_service_has_its_rights_and_each_of_its_users_a_quota() {
 #[test]
 fn a_service_that_gets_a_limit_keeps_the_locks_of_its_users() {
     let mut world = world();
-    let taken = ask_for(&mut world, "alice", "lock", acquire("deploy/a", 0));
+    let taken = request_on_behalf(&mut world, "alice", "lock", acquire("deploy/a", 0));
     let Reply::Decided {
         answer: Answer::Granted(grant),
         token: Some(token),
@@ -195,16 +201,16 @@ fn a_service_that_gets_a_limit_keeps_the_locks_of_its_users() {
         proof: Proof::of(&grant, token),
         ttl_ms: None,
     };
-    let renewed = decided(ask_for(&mut world, "alice", "lock", renew));
+    let renewed = decided(request_on_behalf(&mut world, "alice", "lock", renew));
     assert!(matches!(renewed, Answer::Renewed { .. }), "{renewed:?}");
-    let kept = ask_for(
+    let kept = request_on_behalf(
         &mut world,
         "alice",
         "lock",
         ClientRequest::KeepAlive { session },
     );
     assert!(matches!(decided(kept), Answer::KeptAlive { .. }));
-    let more = ask_for(&mut world, "alice", "lock", acquire("deploy/b", 0));
+    let more = request_on_behalf(&mut world, "alice", "lock", acquire("deploy/b", 0));
     assert!(is_forbidden(&more), "{more:?}");
 }
 
@@ -231,17 +237,20 @@ fn a_user_of_a_service_sees_waits_and_cancels_by_its_own_rights() {
         Reply::Locks { page, .. } => page.locks.len(),
         other => panic!("{other:?}"),
     };
-    assert_eq!(count(ask_as(&mut world, "lock", list())), 2);
-    assert_eq!(count(ask_for(&mut world, "alice", "lock", list())), 1);
+    assert_eq!(count(request_as(&mut world, "lock", list())), 2);
+    assert_eq!(
+        count(request_on_behalf(&mut world, "alice", "lock", list())),
+        1
+    );
 
     world.on_behalf_of = Some("alice".into());
     world.principal = key_of("lock");
-    let waits = world.ask(1, RetryIdentity::None, acquire("deploy/b", 60_000));
+    let waits = world.submit(1, RetryIdentity::None, acquire("deploy/b", 60_000));
     world.run(MS * 20);
     let Answer::Queued { ticket, .. } = *world.answer(waits) else {
         panic!("{:?}", world.answer(waits));
     };
-    let cancelled = ask_for(&mut world, "bob", "lock", ClientRequest::Cancel { ticket });
+    let cancelled = request_on_behalf(&mut world, "bob", "lock", ClientRequest::Cancel { ticket });
     assert!(is_forbidden(&cancelled), "{cancelled:?}");
     configure(&mut world, Change::Disallow(of_users));
     let Some(Reply::Failed(Failure::Forbidden(no))) = world.reply(waits) else {
@@ -269,28 +278,28 @@ fn what_never_began_counts_for_no_rate() {
         ..held
     };
     for _ in 0..2 {
-        let claimed = ask_as(&mut world, "lock", acquire("deploy/b", 0));
+        let claimed = request_as(&mut world, "lock", acquire("deploy/b", 0));
         assert_eq!(claimed, Reply::Failed(Failure::TooFast));
-        let written = ask_as(&mut world, "lock", write(Some(wrong.clone())));
+        let written = request_as(&mut world, "lock", write(Some(wrong.clone())));
         assert_eq!(written, Reply::Failed(Failure::BadProof));
     }
     for _ in 0..2 {
-        decided(ask_as(&mut world, "lock", write(None)));
+        decided(request_as(&mut world, "lock", write(None)));
     }
-    let refused = failure(ask_as(&mut world, "lock", write(None)));
+    let refused = failure(request_as(&mut world, "lock", write(None)));
     assert!(matches!(refused, Failure::UserTooFast(_)), "{refused:?}");
 }
 
 #[test]
 fn rights_with_different_rates_count_separately() {
     let mut world = world();
-    add_user(&mut world, "ci", rated("a/*", 1));
-    let (user, right) = ("ci".into(), rated("b/*", 10));
+    add_user(&mut world, "ci", rate_limited_right("a/*", 1));
+    let (user, right) = ("ci".into(), rate_limited_right("b/*", 10));
     configure(&mut world, Change::Allow(Rule { user, right }));
     for lock in ["a/1", "b/1", "b/2"] {
         granted(&mut world, "ci", acquire(lock, 0));
     }
-    let refused = failure(ask_as(&mut world, "ci", acquire("a/2", 0)));
+    let refused = failure(request_as(&mut world, "ci", acquire("a/2", 0)));
     let Failure::UserTooFast(refused) = refused else {
         panic!("{refused:?}");
     };
@@ -302,7 +311,7 @@ fn rights_with_different_rates_count_separately() {
 fn copies_of_a_request_count_as_one_also_after_their_callers_left() {
     let mut world = World::new(3);
     world.run(MS * 5_000);
-    add_user(&mut world, "ci", rated("a/*", 1));
+    add_user(&mut world, "ci", rate_limited_right("a/*", 1));
     world.principal = key_of("ci");
     let client = RetryIdentity::Key(RequestId::new(7));
     let send = |world: &mut World| {
@@ -312,7 +321,7 @@ fn copies_of_a_request_count_as_one_also_after_their_callers_left() {
     };
     for tag in [0; 2].map(|_| send(&mut world)) {
         assert_eq!(world.reply(tag), None, "it is not refused");
-        world.step(1, gone(tag));
+        world.step(1, caller_gone(tag));
     }
     let last = send(&mut world);
     world.deliver();

@@ -1,6 +1,6 @@
 //! Rights change while users wait for a lock.
 
-use super::guessed_ids::{ask_in, session_with};
+use super::guessed_ids::{claim_in_session, session_with};
 use super::*;
 use crate::base::ids::{RequestId, RequestSeq, SessionId};
 use crate::config::Unauthenticated;
@@ -16,7 +16,7 @@ pub(super) fn open(world: &mut World, user: &str, threads: bool) -> SessionId {
         threads,
         grace_ms: None,
     };
-    let opened = ask_as(world, user, open);
+    let opened = request_as(world, user, open);
     let Reply::Decided {
         answer: Answer::SessionOpened { session, .. },
         ..
@@ -48,7 +48,7 @@ fn wait(world: &mut World, user: &str, clients: &[RetryIdentity]) -> Vec<Tag> {
     world.principal = key_of(user);
     let asks = clients.iter();
     let tags: Vec<Tag> = asks
-        .map(|client| world.ask(1, *client, acquire(LOCK, WAIT_MS)))
+        .map(|client| world.submit(1, *client, acquire(LOCK, WAIT_MS)))
         .collect();
     world.run(MS * 20);
     world.principal = Principal::Local;
@@ -72,7 +72,7 @@ pub(super) fn rule(user: &str) -> Rule {
 }
 
 /// Replaces all API keys of a user.
-pub(super) fn only_another_key(user: &str) -> Change {
+pub(super) fn replace_api_keys(user: &str) -> Change {
     Change::ApiKey {
         user: user.into(),
         hash: KeyHash::of("another key"),
@@ -108,7 +108,7 @@ fn a_user_that_loses_its_right_waits_no_more() {
             };
             assert!(is_told, "{:?}", world.reply(tag));
         }
-        ask_as(&mut world, "", ClientRequest::release(held));
+        request_as(&mut world, "", ClientRequest::release(held));
         world.run(MS * 100);
         let granted = world.reply(stays[0]);
         let Some(Reply::Decided {
@@ -120,7 +120,7 @@ fn a_user_that_loses_its_right_waits_no_more() {
             panic!("{granted:?}");
         };
         let held = Proof::of(grant, *token);
-        ask_as(&mut world, "", ClientRequest::release(held));
+        request_as(&mut world, "", ClientRequest::release(held));
         world.run(MS * 100);
         assert!(is_free(&world));
     }
@@ -143,15 +143,15 @@ fn a_session_that_may_not_enter_its_lock_again_keeps_it() {
             ..Acquire::of(LockSet::one(path(LOCK), Mode::Exclusive), Lifetime::Session)
         };
         world.principal = key_of("lock");
-        let tag = world.ask(1, client, ClientRequest::Acquire(claim));
+        let tag = world.submit(1, client, ClientRequest::Acquire(claim));
         world.run(MS * 20);
         world.principal = Principal::Local;
         tag
     };
     let first = enter(&mut world, 1);
-    let between = ask_as(&mut world, "", acquire(LOCK, WAIT_MS));
+    let between = request_as(&mut world, "", acquire(LOCK, WAIT_MS));
     let again = enter(&mut world, 2);
-    ask_as(&mut world, "", ClientRequest::release(held));
+    request_as(&mut world, "", ClientRequest::release(held));
     assert!(matches!(world.answer(first), Answer::Granted(_)));
     configure(&mut world, Change::Disallow(rule("lock")));
     let barred = world.reply(again);
@@ -163,7 +163,7 @@ fn a_session_that_may_not_enter_its_lock_again_keeps_it() {
     else {
         panic!("{between:?}");
     };
-    ask_as(&mut world, "", ClientRequest::Cancel { ticket });
+    request_as(&mut world, "", ClientRequest::Cancel { ticket });
     world.run(MS * 100);
     assert!(!is_free(&world));
 }
@@ -174,7 +174,7 @@ fn only_force_ends_the_wait_of_another_user() {
     add_user(&mut world, "other", rule("other").right);
     granted(&mut world, "", acquire(LOCK, 0));
     let cancelled = |world: &mut World, by: &str, ticket| {
-        let reply = ask_as(world, by, ClientRequest::Cancel { ticket });
+        let reply = request_as(world, by, ClientRequest::Cancel { ticket });
         let is_done = matches!(
             reply,
             Reply::Decided {
@@ -191,7 +191,7 @@ fn only_force_ends_the_wait_of_another_user() {
         ("lock", "lock", true),
         ("other", "force", true),
     ] {
-        let waits = ask_as(&mut world, of, acquire(LOCK, WAIT_MS));
+        let waits = request_as(&mut world, of, acquire(LOCK, WAIT_MS));
         let Reply::Decided {
             answer: Answer::Queued { ticket, .. },
             ..
@@ -213,7 +213,7 @@ fn convert(world: &mut World, user: &str) -> (Proof, Tag) {
     let alone = LockSet::one(path(LOCK), Mode::Exclusive);
     let convert = granted(world, "", shared()).convert(alone, WAIT_MS);
     world.principal = key_of(user);
-    let tag = world.ask(1, RetryIdentity::None, ClientRequest::Convert(convert));
+    let tag = world.submit(1, RetryIdentity::None, ClientRequest::Convert(convert));
     world.run(MS * 20);
     world.principal = Principal::Local;
     (other, tag)
@@ -227,12 +227,12 @@ fn a_user_may_cancel_its_conversion_of_a_grant_that_was_handed_to_it() {
         panic!("{:?}", world.answer(waits));
     };
     add_user(&mut world, "other", rule("other").right);
-    assert!(is_forbidden(&ask_as(
+    assert!(is_forbidden(&request_as(
         &mut world,
         "other",
         ClientRequest::Cancel { ticket }
     )));
-    let cancelled = ask_as(&mut world, "lock", ClientRequest::Cancel { ticket });
+    let cancelled = request_as(&mut world, "lock", ClientRequest::Cancel { ticket });
     let answer = Answer::Cancelled { ticket };
     assert!(matches!(cancelled, Reply::Decided { answer: said, .. } if said == answer));
 }
@@ -245,13 +245,13 @@ fn a_session_keeps_what_it_holds_when_it_may_not_have_what_it_waits_for() {
     let held = granted(&mut world, "", acquire(LOCK, 0));
     let waits = session_with(&mut world, "ci", "jobs/1");
     let holds = session_with(&mut world, "ci", "deploy/1");
-    let queued = ask_in(&mut world, "ci", (waits, 2), LOCK);
+    let queued = claim_in_session(&mut world, "ci", (waits, 2), LOCK);
     assert!(matches!(queued, Answer::Queued { .. }), "{queued:?}");
     configure(&mut world, Change::Disallow(rule("ci")));
     let keep =
-        |world: &mut World, session| ask_as(world, "ci", ClientRequest::KeepAlive { session });
+        |world: &mut World, session| request_as(world, "ci", ClientRequest::KeepAlive { session });
     assert!(is_forbidden(&keep(&mut world, holds)));
-    ask_as(&mut world, "", ClientRequest::release(held));
+    request_as(&mut world, "", ClientRequest::release(held));
     world.run(MS * 100);
     assert!(is_free(&world));
     let kept = keep(&mut world, waits);
@@ -266,7 +266,7 @@ fn a_session_keeps_what_it_holds_when_it_may_not_have_what_it_waits_for() {
 }
 
 /// Adds a user with an API key for three seconds.
-fn add_brief(world: &mut World) {
+fn add_expiring_user(world: &mut World) {
     let change = Change::ApiKey {
         user: "brief".into(),
         hash: KeyHash::of("brief"),
@@ -281,10 +281,10 @@ fn add_brief(world: &mut World) {
 #[test]
 fn a_user_whose_api_key_expires_hears_of_its_conversion() {
     let mut world = world();
-    add_brief(&mut world);
+    add_expiring_user(&mut world);
     let (other, waits) = convert(&mut world, "brief");
     world.run(MS * 4_000);
-    ask_as(&mut world, "", ClientRequest::release(other));
+    request_as(&mut world, "", ClientRequest::release(other));
     world.run(MS * 100);
     let Some(Reply::Decided {
         answer: Answer::Granted(grant),
@@ -295,7 +295,7 @@ fn a_user_whose_api_key_expires_hears_of_its_conversion() {
         panic!("{:?}", world.reply(waits));
     };
     let held = Proof::of(grant, *token);
-    ask_as(&mut world, "", ClientRequest::release(held));
+    request_as(&mut world, "", ClientRequest::release(held));
     assert!(is_free(&world));
 }
 
@@ -303,12 +303,12 @@ fn a_user_whose_api_key_expires_hears_of_its_conversion() {
 fn a_user_whose_api_key_expires_while_it_waits_gets_no_lock() {
     for which in 0..3 {
         let mut world = world();
-        add_brief(&mut world);
+        add_expiring_user(&mut world);
         let held = granted(&mut world, "", acquire(LOCK, 0));
         let client = clients(&mut world, "brief")[which];
         let waiting = wait(&mut world, "brief", &[client]);
         world.run(MS * 4_000);
-        ask_as(&mut world, "", ClientRequest::release(held));
+        request_as(&mut world, "", ClientRequest::release(held));
         world.run(MS * 1_000);
         let reply = world.reply(waiting[0]);
         if client.session().is_none() {
@@ -330,13 +330,13 @@ fn a_server_that_has_just_started_judges_no_user() {
     let mut world = world();
     world.start(1);
     world.principal = key_of("lock");
-    let claim = world.ask(1, RetryIdentity::None, acquire(LOCK, 0));
+    let claim = world.submit(1, RetryIdentity::None, acquire(LOCK, 0));
     // The server cannot tell either whether an API key is unknown, because the key may be newer
     // than the server's configuration.
     let key = path(LOCK);
     let look = ClientRequest::Stale(Query::Inspect { key });
     world.principal = key_of("stranger");
-    let look = world.ask(1, RetryIdentity::None, look);
+    let look = world.submit(1, RetryIdentity::None, look);
     assert_eq!([claim, look].map(|tag| world.reply(tag)), [None, None]);
     world.run(MS * 2_000);
     let unknown = Failure::Unauthenticated(Unauthenticated::UnknownKey);
@@ -356,7 +356,8 @@ fn an_api_key_ends_with_its_authority_also_for_waiters() {
     granted(&mut world, "", acquire(LOCK, 0));
     let [barred, stays] =
         [old, new].map(|one| wait(&mut world, &key(one), &[RetryIdentity::None])[0]);
-    let me = |world: &mut World| [old, new].map(|one| ask_as(world, &key(one), ClientRequest::Me));
+    let me =
+        |world: &mut World| [old, new].map(|one| request_as(world, &key(one), ClientRequest::Me));
     let refused = Reply::Failed(Failure::Unauthenticated(Unauthenticated::UnknownKey));
     for (authorities, is_good) in [(&[new, old][..], true), (&[new][..], false)] {
         let authorities = authorities.iter().copied().map(String::from).collect();
@@ -383,7 +384,7 @@ fn a_session_whose_api_key_is_replaced_is_not_told_that_its_claim_has_ended() {
     granted(&mut world, "", acquire(LOCK, 0));
     let session = clients(&mut world, "lock")[2];
     let tag = wait(&mut world, "lock", &[session])[0];
-    configure(&mut world, only_another_key("lock"));
+    configure(&mut world, replace_api_keys("lock"));
     assert_eq!(world.reply(tag), Some(&Reply::Failed(Failure::Unknown)));
 }
 
@@ -399,12 +400,12 @@ fn a_conversion_that_is_forbidden_leaves_its_grant_as_it_was() {
     let session = clients(&mut world, "lock")[2];
     let convert = own.convert(LockSet::one(path(LOCK), Mode::Exclusive), WAIT_MS);
     world.principal = key_of("lock");
-    let tag = world.ask(1, session, ClientRequest::Convert(convert));
+    let tag = world.submit(1, session, ClientRequest::Convert(convert));
     world.run(MS * 20);
     world.principal = Principal::Local;
     configure(&mut world, Change::Disallow(rule("lock")));
     assert!(world.reply(tag).is_some_and(is_forbidden));
-    ask_as(&mut world, "", ClientRequest::release(other));
+    request_as(&mut world, "", ClientRequest::release(other));
     let machine = world.nodes[&1].view().machine;
     let view = crate::query::inspect(machine, ZoneId::default(), &path(LOCK), machine.stamp());
     assert_eq!(view.holders[0].fence, fence);
@@ -412,8 +413,13 @@ fn a_conversion_that_is_forbidden_leaves_its_grant_as_it_was() {
 
 /// Proposes a change in one entry with the next request.
 fn configure_with_next(world: &mut World, change: Change) {
-    let seen = world.nodes[&1].view().machine.shared().mark().change;
-    let (_, change) = world.request(RetryIdentity::None, configured(seen, change));
+    let seen = world.nodes[&1]
+        .view()
+        .machine
+        .shared_config()
+        .version()
+        .change;
+    let (_, change) = world.request(RetryIdentity::None, configure_request(seen, change));
     world.gathered.push_back(change);
 }
 
@@ -423,7 +429,7 @@ fn a_forbidden_wait_does_not_time_out() {
     let held = granted(&mut world, "", acquire(LOCK, 0));
     let tag = wait(&mut world, "lock", &[RetryIdentity::None])[0];
     configure_with_next(&mut world, Change::Disallow(rule("lock")));
-    ask_as(&mut world, "", ClientRequest::release(held));
+    request_as(&mut world, "", ClientRequest::release(held));
     assert_eq!(world.reply(tag), Some(&Reply::Failed(Failure::Unknown)));
 }
 
@@ -442,8 +448,8 @@ fn a_waiter_whose_turn_comes_as_its_api_key_is_replaced_is_not_refused() {
         let held = granted(&mut world, "", acquire(LOCK, 0));
         let client = clients(&mut world, "lock")[which];
         let tag = wait(&mut world, "lock", &[client])[0];
-        configure_with_next(&mut world, only_another_key("lock"));
-        ask_as(&mut world, "", ClientRequest::release(held));
+        configure_with_next(&mut world, replace_api_keys("lock"));
+        request_as(&mut world, "", ClientRequest::release(held));
         world.run(MS * 100);
         assert_eq!(world.reply(tag), Some(&Reply::Failed(Failure::Unknown)));
     }

@@ -85,7 +85,7 @@ fn a_name_with_an_underscore_is_for_admins_and_for_rules_that_name_it() {
     );
     let mut may = |user, key| {
         let ask = claim(LockSet::one(pairs(key), Mode::Shared));
-        !is_forbidden(&ask_as(&mut world, user, ask))
+        !is_forbidden(&request_as(&mut world, user, ask))
     };
     let key = "_team=1u8, env=1u8";
     assert!(may("admin", key) && may("team", key) && !may("all", key) && !may("env", key));
@@ -103,22 +103,26 @@ fn a_rule_for_one_queue_is_enough_to_work_on_it_and_shows_no_other() {
         "worker",
         right(Verb::Lock, "{_queue=\"q\", *}", None),
     );
-    ask_as(&mut world, "admin", set_limit());
-    ask_as(&mut world, "", push("_queue=\"secret\""));
-    assert!(is_forbidden(&ask_as(
+    request_as(&mut world, "admin", set_limit());
+    request_as(&mut world, "", push("_queue=\"secret\""));
+    assert!(is_forbidden(&request_as(
         &mut world,
         "worker",
         push("_queue=\"secret\"")
     )));
-    ask_as(&mut world, "", push("Kind=1u8, _own=1u8, _queue=\"q\""));
+    request_as(&mut world, "", push("Kind=1u8, _own=1u8, _queue=\"q\""));
     let take = |queue| claim(LockSet::next_item(queue, None, ChannelOrder::Oldest).unwrap());
-    assert!(is_forbidden(&ask_as(&mut world, "worker", take("secret"))));
+    assert!(is_forbidden(&request_as(
+        &mut world,
+        "worker",
+        take("secret")
+    )));
     let Reply::Decided {
         answer: Answer::Granted(grant),
         token: Some(token),
         item: Some(item),
         ..
-    } = ask_as(&mut world, "worker", take("q"))
+    } = request_as(&mut world, "worker", take("q"))
     else {
         panic!("a grant comes with its item");
     };
@@ -131,13 +135,13 @@ fn a_rule_for_one_queue_is_enough_to_work_on_it_and_shows_no_other() {
     for query in [Query::Queues(Paging::default()), Query::Items(items)] {
         let seen = alloc::format!(
             "{:?}",
-            ask_as(&mut world, "worker", ClientRequest::Read(query))
+            request_as(&mut world, "worker", ClientRequest::Read(query))
         );
         assert!(!seen.contains("secret"), "{seen}");
     }
     // The grant also holds a counter, which the rule does not name.
     let proof = Proof::of(&grant, token);
-    let renewed = ask_as(
+    let renewed = request_as(
         &mut world,
         "worker",
         ClientRequest::Renew {
@@ -152,7 +156,7 @@ fn a_rule_for_one_queue_is_enough_to_work_on_it_and_shows_no_other() {
             ..
         }
     ));
-    let done = ask_as(&mut world, "worker", ClientRequest::Complete { proof });
+    let done = request_as(&mut world, "worker", ClientRequest::Complete { proof });
     assert!(matches!(
         done,
         Reply::Decided {

@@ -1,11 +1,11 @@
 //! Each kind of watch learns at once that its API key or its right has ended.
 
-use super::recheck::{LOCK, only_another_key, rule};
+use super::recheck::{LOCK, replace_api_keys, rule};
 use super::*;
 use crate::config::Unauthenticated;
 
 /// A cluster in which the user `brief` has an API key for two seconds, and the lock is held.
-fn brief_user() -> World {
+fn with_expiring_user() -> World {
     let mut world = world();
     let change = Change::ApiKey {
         user: "brief".into(),
@@ -24,24 +24,24 @@ fn watch_all(world: &mut World) -> [Tag; 3] {
     let Reply::Decided {
         answer: Answer::Queued { ticket, position },
         ..
-    } = ask_as(world, "", acquire(LOCK, 60_000))
+    } = request_as(world, "", acquire(LOCK, 60_000))
     else {
         panic!("the lock is held");
     };
     let (prefix, selector) = (Bytes::new(), None);
     let many = EventQuery {
         of: Scope::Locks { prefix, selector },
-        ..past_of(LOCK)
+        ..event_query(LOCK)
     };
     let all = [
-        Watched::Locks(past_of(LOCK)),
+        Watched::Locks(event_query(LOCK)),
         Watched::Locks(many),
         Watched::Position { ticket, position },
     ];
     world.principal = key_of("brief");
     let wait_ms = 10_000;
     let tags = all.map(|what| {
-        world.ask(
+        world.submit(
             1,
             RetryIdentity::None,
             ClientRequest::Watch(Watch { what, wait_ms }),
@@ -63,11 +63,11 @@ fn has_expired(reply: Option<&Reply>) -> bool {
 #[test]
 fn a_watcher_is_refused_as_soon_as_it_may_see_nothing() {
     for change in [
-        only_another_key("brief"),
+        replace_api_keys("brief"),
         Change::RemoveUser("brief".into()),
         Change::Disallow(rule("brief")),
     ] {
-        let mut world = brief_user();
+        let mut world = with_expiring_user();
         let tags = watch_all(&mut world);
         configure(&mut world, change.clone());
         let unknown = Reply::Failed(Failure::Unauthenticated(Unauthenticated::UnknownKey));
@@ -83,7 +83,7 @@ fn a_watcher_is_refused_as_soon_as_it_may_see_nothing() {
 
 #[test]
 fn a_watcher_is_refused_when_its_key_expires() {
-    let mut world = brief_user();
+    let mut world = with_expiring_user();
     let tags = watch_all(&mut world);
     world.run(MS * 2_500);
     for reply in tags.map(|tag| world.reply(tag)) {

@@ -15,7 +15,7 @@ fn none_of_many_waiters_that_lose_their_right_is_told_that_its_time_is_over() {
     let mut world = world();
     granted(&mut world, "", acquire("deploy/prod", 0));
     world.principal = key_of("lock");
-    let wait = |_| world.ask(1, RetryIdentity::None, acquire("deploy/prod", 60_000));
+    let wait = |_| world.submit(1, RetryIdentity::None, acquire("deploy/prod", 60_000));
     let tags: Vec<Tag> = (0..4 * DISMISSALS_MAX).map(wait).collect();
     disallow(&mut world, "deploy/*");
     for tag in tags {
@@ -34,7 +34,7 @@ fn a_large_session_is_kept_alive_only_with_the_right_for_each_of_its_locks() {
         threads: true,
         grace_ms: None,
     };
-    let tag = world.ask(1, RetryIdentity::None, open);
+    let tag = world.submit(1, RetryIdentity::None, open);
     let Answer::SessionOpened { session, .. } = *world.answer(tag) else {
         panic!("no session");
     };
@@ -47,11 +47,11 @@ fn a_large_session_is_kept_alive_only_with_the_right_for_each_of_its_locks() {
             done_through: RequestSeq::new(done),
         };
         let claim = Acquire::of(LockSet::one(path(name), Mode::Exclusive), Lifetime::Session);
-        let tag = world.ask(1, client, ClientRequest::Acquire(claim));
+        let tag = world.submit(1, client, ClientRequest::Acquire(claim));
         assert!(matches!(world.answer(tag), Answer::Granted(_)));
     };
     let is_kept = |world: &mut World| {
-        let reply = ask_as(world, "lock", ClientRequest::KeepAlive { session });
+        let reply = request_as(world, "lock", ClientRequest::KeepAlive { session });
         matches!(
             reply,
             Reply::Decided {
@@ -77,15 +77,15 @@ fn further_changes_of_rights_do_not_keep_the_last_waiter_from_its_check() {
     let mut world = world();
     granted(&mut world, "", acquire("deploy/prod", 0));
     for _ in 0..8 * DISMISSALS_MAX {
-        world.ask(1, RetryIdentity::None, acquire("deploy/prod", 60_000));
+        world.submit(1, RetryIdentity::None, acquire("deploy/prod", 60_000));
     }
     world.principal = key_of("lock");
-    let last = world.ask(1, RetryIdentity::None, acquire("deploy/prod", 60_000));
+    let last = world.submit(1, RetryIdentity::None, acquire("deploy/prod", 60_000));
     world.principal = Principal::Local;
     for _ in 0..10 {
-        let seen = world.nodes[&1].machine.shared().mark().change;
-        let change = recheck::only_another_key("lock");
-        world.ask(1, RetryIdentity::None, configured(seen, change));
+        let seen = world.nodes[&1].machine.shared_config().version().change;
+        let change = recheck::replace_api_keys("lock");
+        world.submit(1, RetryIdentity::None, configure_request(seen, change));
     }
     assert!(matches!(world.reply(last), Some(Reply::Failed(_))));
 }
@@ -120,14 +120,14 @@ fn large_session(oldest: &str) -> (World, SessionId) {
 }
 
 /// The reply to a user's request. No round before it visits as many records as a check of all locks.
-fn ask_in_short_rounds(world: &mut World, user: &str, ask: ClientRequest) -> Reply {
+fn request_in_short_rounds(world: &mut World, user: &str, ask: ClientRequest) -> Reply {
     world.principal = key_of(user);
     let (tag, mut input) = world.request(RetryIdentity::None, ask);
     world.principal = Principal::Local;
     loop {
-        let before = world.nodes[&1].work();
+        let before = world.nodes[&1].total_work();
         world.step(1, core::mem::replace(&mut input, Input::Tick));
-        let work = world.nodes[&1].work() - before;
+        let work = world.nodes[&1].total_work() - before;
         assert!(work < 3 * LOCKS, "{work}");
         if let Some(reply) = world.reply(tag) {
             return reply.clone();
@@ -145,9 +145,10 @@ fn kill(session: SessionId) -> ClientRequest {
 fn the_locks_of_a_large_session_are_checked_in_several_rounds() {
     for (oldest, is_allowed) in [("deploy/0", true), ("billing/7", false)] {
         let (mut world, session) = large_session(oldest);
-        let kept = ask_in_short_rounds(&mut world, "lock", ClientRequest::KeepAlive { session });
+        let kept =
+            request_in_short_rounds(&mut world, "lock", ClientRequest::KeepAlive { session });
         assert_eq!(is_forbidden(&kept), !is_allowed);
-        ask_in_short_rounds(&mut world, "force", kill(session));
+        request_in_short_rounds(&mut world, "force", kill(session));
         let is_alive = world.nodes[&1]
             .machine
             .has_session(ZoneId::default(), session);
@@ -159,13 +160,13 @@ fn the_locks_of_a_large_session_are_checked_in_several_rounds() {
 fn a_large_session_is_not_killed_with_a_lock_that_it_got_after_the_check() {
     let (mut world, session) = large_session("deploy/0");
     let (ask, is_stale) = (Box::new(kill(session)), true);
-    ask_in_short_rounds(
+    request_in_short_rounds(
         &mut world,
         "force",
         ClientRequest::Explain { ask, is_stale },
     );
     let claim = claim_in(&mut world, session, LOCKS, "billing/7");
     world.gathered.push_back(claim);
-    ask_in_short_rounds(&mut world, "force", kill(session));
+    request_in_short_rounds(&mut world, "force", kill(session));
     assert_eq!(world.nodes[&1].machine.locks_len() as u64, LOCKS + 1);
 }

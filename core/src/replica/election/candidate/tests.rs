@@ -87,7 +87,7 @@ fn start(
         batch_bytes: frames.batch_bytes,
         ..ReplicaBounds::default()
     };
-    replica.bound(LogWindow::default(), bounds);
+    replica.set_bounds(LogWindow::default(), bounds);
     replica
 }
 
@@ -112,10 +112,10 @@ struct World {
 
 impl World {
     fn new() -> Self {
-        Self::of(EACH_ALONE)
+        Self::with_frames(EACH_ALONE)
     }
 
-    fn of(frames: FrameSizes) -> Self {
+    fn with_frames(frames: FrameSizes) -> Self {
         Self {
             servers: [server(1, frames), server(2, frames)],
             boots: [1; 2],
@@ -130,12 +130,12 @@ impl World {
         }
     }
 
-    fn at(&self) -> HostTime {
+    fn host_time(&self) -> HostTime {
         HostTime::ZERO.plus(Duration::from_millis(self.now))
     }
 
-    fn act(&mut self, from: usize, effects: Vec<Effect>) {
-        let now = self.at();
+    fn apply_effects(&mut self, from: usize, effects: Vec<Effect>) {
+        let now = self.host_time();
         let mut effects = VecDeque::from(effects);
         while let Some(effect) = effects.pop_front() {
             let mut more = vec![];
@@ -180,7 +180,7 @@ impl World {
     /// Lets one millisecond pass.
     fn step(&mut self) {
         self.now += 1;
-        let now = self.at();
+        let now = self.host_time();
         let due = |(at, ..): &mut (u64, usize, usize, Message)| *at <= self.now;
         let arrived: Vec<_> = self.on_the_way.extract_if(.., due).collect();
         for (_, from, to, message) in arrived {
@@ -188,19 +188,19 @@ impl World {
             let sender = NodeId::new(from as u64 + 1);
             let boot = Boot::new(self.boots[from]);
             self.servers[to].on_message(now, sender, boot, message, &mut out);
-            self.act(to, out);
+            self.apply_effects(to, out);
         }
         for index in 0..2 {
             let mut out = vec![];
             self.servers[index].on_tick(now, &mut out);
             self.servers[index].on_flush(now, &mut out);
-            self.act(index, out);
+            self.apply_effects(index, out);
         }
     }
 
     /// Runs until a server leads, and returns that time in ms.
-    fn leads_at(&mut self) -> u64 {
-        while !self.servers.iter().any(Replica::leads) {
+    fn run_until_elected(&mut self) -> u64 {
+        while !self.servers.iter().any(Replica::is_leader) {
             assert!(self.now < 20_000, "no server leads, {} parts", self.parts);
             self.step();
         }
@@ -212,12 +212,12 @@ impl World {
 #[test]
 fn servers_that_are_far_apart_elect_a_leader() {
     for way in [20, 45, 50] {
-        let mut world = World::of(FrameSizes {
+        let mut world = World::with_frames(FrameSizes {
             entry_bytes: 8,
             batch_bytes: 256 << 10,
         });
         (world.takes, world.way) = ([0; 2], way);
-        let took = world.leads_at();
+        let took = world.run_until_elected();
         assert!(took < 150 + 8 * way + 100, "{way} ms apart, took {took} ms");
     }
 }
@@ -228,7 +228,7 @@ fn servers_that_are_far_apart_elect_a_leader() {
 fn a_promise_that_takes_longer_than_a_try_is_waited_for() {
     let mut world = World::new();
     let whole = OPEN * PART_TAKES;
-    let took = world.leads_at();
+    let took = world.run_until_elected();
     assert!(took < whole + 600, "took {took} ms of {whole}");
     assert_eq!(world.parts, OPEN, "nothing is told twice");
 }
@@ -238,7 +238,7 @@ fn a_promise_that_takes_longer_than_a_try_is_waited_for() {
 fn a_part_that_is_lost_is_asked_for_again() {
     let mut world = World::new();
     world.loses = Some(7);
-    world.leads_at();
+    world.run_until_elected();
     assert!(world.parts < 2 * OPEN, "{} parts", world.parts);
 }
 
@@ -248,7 +248,7 @@ fn a_part_that_is_lost_is_asked_for_again() {
 fn a_voter_that_has_not_promised_is_asked_in_each_round() {
     let mut world = World::new();
     world.busy_until = 500;
-    let took = world.leads_at();
+    let took = world.run_until_elected();
     let told = OPEN * (PART_TAKES + 1);
     assert!(took < world.busy_until + told + 100, "took {took} ms");
 }
@@ -257,11 +257,11 @@ fn a_voter_that_has_not_promised_is_asked_in_each_round() {
 /// part is longer, or a long promise would need many round trips.
 #[test]
 fn the_parts_of_a_promise_grow_as_long_as_the_link_is_slow() {
-    let mut world = World::of(FrameSizes {
+    let mut world = World::with_frames(FrameSizes {
         entry_bytes: 4 << 10,
         batch_bytes: 256 << 10,
     });
-    let took = world.leads_at();
+    let took = world.run_until_elected();
     let whole = OPEN * PART_TAKES;
     assert!(took < whole + 600, "took {took} ms of {whole}");
     assert!((5..=9).contains(&world.parts), "{} parts", world.parts);
@@ -271,12 +271,12 @@ fn the_parts_of_a_promise_grow_as_long_as_the_link_is_slow() {
 /// seems to be silent.
 #[test]
 fn a_single_part_that_takes_longer_than_a_try_is_waited_for() {
-    let mut world = World::of(FrameSizes {
+    let mut world = World::with_frames(FrameSizes {
         entry_bytes: 4 << 10,
         batch_bytes: 256 << 10,
     });
     world.takes[0] = 2 * PART_TAKES;
-    let took = world.leads_at();
+    let took = world.run_until_elected();
     let whole = OPEN * 2 * PART_TAKES;
     assert!(took < whole + 600, "took {took} ms of {whole}");
 }
@@ -287,11 +287,15 @@ fn a_single_part_that_takes_longer_than_a_try_is_waited_for() {
 fn a_new_leader_is_heard_while_it_proposes_again() {
     let mut world = World::new();
     world.takes[1] = 40;
-    world.leads_at();
-    let leader = world.servers.iter().position(Replica::leads).unwrap();
+    world.run_until_elected();
+    let leader = world.servers.iter().position(Replica::is_leader).unwrap();
     while world.servers[leader].decided() <= Slot::new(OPEN) {
         world.step();
-        assert!(world.servers[leader].leads(), "deposed at {} ms", world.now);
+        assert!(
+            world.servers[leader].is_leader(),
+            "deposed at {} ms",
+            world.now
+        );
         assert!(world.now < 10_000, "nothing is decided");
     }
     assert!(world.servers[leader].decided() > Slot::new(OPEN));
@@ -299,24 +303,24 @@ fn a_new_leader_is_heard_while_it_proposes_again() {
 
 impl World {
     /// Runs until this many parts have arrived.
-    fn go_on_to(&mut self, parts: u64) {
+    fn run_until_parts(&mut self, parts: u64) {
         while self.parts < parts {
             self.step();
         }
     }
 
     /// A server learns from server 3 that these entries are decided, from the first slot on.
-    fn learns(&mut self, index: usize, entries: Vec<Entry>) {
+    fn learn_decided(&mut self, index: usize, entries: Vec<Entry>) {
         let decided = Slot::new(entries.len() as u64);
         let message = Message::Decided {
             first: Slot::new(1),
             entries,
             decided,
         };
-        let (mut out, now) = (vec![], self.at());
+        let (mut out, now) = (vec![], self.host_time());
         let third = NodeId::new(3);
         self.servers[index].on_message(now, third, Boot::new(1), message, &mut out);
-        self.act(index, out);
+        self.apply_effects(index, out);
         assert_eq!(self.servers[index].decided(), decided);
     }
 }
@@ -329,12 +333,12 @@ fn entries(upto: u64) -> Vec<Entry> {
 #[test]
 fn a_candidate_that_learns_decisions_keeps_its_promises() {
     let mut world = World::new();
-    world.go_on_to(OPEN / 2);
+    world.run_until_parts(OPEN / 2);
     let candidate = candidate_of(&world.servers);
-    world.learns(candidate, entries(10));
-    world.leads_at();
+    world.learn_decided(candidate, entries(10));
+    world.run_until_elected();
     assert_eq!(world.parts, OPEN, "nothing is told twice");
-    assert!(world.servers[candidate].leads());
+    assert!(world.servers[candidate].is_leader());
 }
 
 /// Slots that are decided between two parts of a promise are left out of the next part, and are
@@ -342,11 +346,11 @@ fn a_candidate_that_learns_decisions_keeps_its_promises() {
 #[test]
 fn a_voter_may_learn_between_two_parts() {
     let mut world = World::new();
-    world.go_on_to(OPEN / 2);
+    world.run_until_parts(OPEN / 2);
     let candidate = candidate_of(&world.servers);
-    world.learns(1 - candidate, entries(40));
-    world.leads_at();
-    assert!(world.servers[candidate].leads());
+    world.learn_decided(1 - candidate, entries(40));
+    world.run_until_elected();
+    assert!(world.servers[candidate].is_leader());
     assert!(world.parts <= OPEN - 8, "{} parts", world.parts);
 }
 
@@ -354,16 +358,16 @@ fn a_voter_may_learn_between_two_parts() {
 #[test]
 fn a_voter_may_restart_between_two_parts() {
     let mut world = World::new();
-    world.go_on_to(OPEN / 2);
+    world.run_until_parts(OPEN / 2);
     let candidate = candidate_of(&world.servers);
     let voter = 1 - candidate;
     let promised = world.servers[voter].promised();
-    let boot = (Boot::new(2), world.at());
+    let boot = (Boot::new(2), world.host_time());
     world.boots[voter] = 2;
     world.servers[voter] = start(voter as u64 + 1, EACH_ALONE, boot, promised);
     world.on_the_way.clear();
-    world.leads_at();
-    assert!(world.servers[candidate].leads());
+    world.run_until_elected();
+    assert!(world.servers[candidate].is_leader());
     let told = OPEN / 2 + OPEN;
     assert!(
         (told..told + 3).contains(&world.parts),
@@ -376,7 +380,7 @@ fn a_voter_may_restart_between_two_parts() {
 #[test]
 fn a_voter_may_learn_of_a_stop_sign_between_two_parts() {
     let mut world = World::new();
-    world.go_on_to(OPEN / 2);
+    world.run_until_parts(OPEN / 2);
     let candidate = candidate_of(&world.servers);
     let seat = |number| Seat {
         node: NodeId::new(number),
@@ -390,11 +394,11 @@ fn a_voter_may_learn_of_a_stop_sign_between_two_parts() {
         ClusterTime::ZERO,
         &[next.encode()],
     ));
-    world.learns(1 - candidate, decided);
+    world.learn_decided(1 - candidate, decided);
     let told = world.parts;
     for _ in 0..3_000 {
         world.step();
-        for server in world.servers.iter().filter(|server| server.leads()) {
+        for server in world.servers.iter().filter(|server| server.is_leader()) {
             assert_eq!(server.ballot().epoch, Epoch::new(2));
         }
     }

@@ -23,9 +23,9 @@ fn clock() -> AgreedClock {
 /// times. The answers arrive at the second one.
 fn confirm(clock: &mut AgreedClock, (sent, now): (u64, u64), voters: &[u64]) {
     for (node, ms) in (2..).zip(voters) {
-        clock.hear(NodeId::new(node), ms * 1_000_000, at(sent), at(now));
+        clock.on_voter_clock(NodeId::new(node), ms * 1_000_000, at(sent), at(now));
     }
-    clock.confirm(at(sent), at(now));
+    clock.on_round_confirmed(at(sent), at(now));
 }
 
 #[test]
@@ -137,7 +137,7 @@ fn one_slow_clock_is_outvoted_though_its_server_answers_first() {
     for round in 1..=500 {
         let real = round * 40;
         confirm(&mut clock, (real, real), &[1_000 + real / 2]);
-        clock.hear(NodeId::new(3), real * 1_000_000, at(real), at(real + 20));
+        clock.on_voter_clock(NodeId::new(3), real * 1_000_000, at(real), at(real + 20));
     }
     let agreed = elapsed_ms(&mut clock, 20_020);
     assert!((19_900..=20_020).contains(&agreed), "{agreed}");
@@ -171,7 +171,7 @@ fn a_slow_voter_that_is_left_alone_begins_anew() {
         confirm(&mut clock, (real, real), &[real / 2]);
     }
     let agreed = elapsed_ms(&mut clock, 40_000);
-    let expected = 20_000 + 10_000 - BEHIND.as_millis();
+    let expected = 20_000 + 10_000 - VOTER_LAG_MAX.as_millis();
     assert!((expected - 100..=31_000).contains(&agreed), "{agreed}");
 }
 
@@ -196,7 +196,7 @@ fn a_leaders_clock_that_jumps_is_ahead_by_t_e_at_most() {
 #[test]
 fn it_goes_on_from_what_the_log_has() {
     let mut clock = clock();
-    clock.raise(ClusterTime::from_nanos(7).plus(Duration::from_secs(7200)));
+    clock.advance_to(ClusterTime::from_nanos(7).plus(Duration::from_secs(7200)));
     assert!(
         elapsed_ms(&mut clock, 100) >= 7_200_000,
         "and not two hours later"

@@ -13,7 +13,7 @@ use alloc::collections::BTreeMap;
 use core::time::Duration;
 
 /// A leader that led for this long led well.
-const GOOD: Duration = Duration::from_secs(60);
+const STABLE_LEADERSHIP: Duration = Duration::from_secs(60);
 /// How long a server is not preferred after its first failure.
 const BACKOFF: Duration = Duration::from_secs(30);
 
@@ -42,14 +42,14 @@ pub(in crate::replica) struct LeaderHistory {
 
 impl LeaderHistory {
     /// Notes that this server, the leader of `ballot`, transfers its lead to `successor`.
-    pub(super) const fn hand_over(&mut self, successor: NodeId, ballot: Ballot) {
+    pub(super) const fn on_hand_over(&mut self, successor: NodeId, ballot: Ballot) {
         self.successor = Some((successor, ballot));
     }
 
     /// Notes the last leader that was heard of: the one of `ballot`, `alive` if it was heard
     /// lately. `yields` tells whether the first server leads only until the second one can. Such a
     /// short leadership is no failure.
-    pub(super) fn watch(
+    pub(super) fn observe_leader(
         &mut self,
         ballot: Ballot,
         alive: bool,
@@ -64,7 +64,7 @@ impl LeaderHistory {
         {
             self.successor = None;
             if ballot.node != successor {
-                self.fail(successor, now); // it stood and was not elected
+                self.record_failure(successor, now); // it stood and was not elected
             }
         }
         let Some(last) = self.last else {
@@ -72,7 +72,7 @@ impl LeaderHistory {
             return;
         };
         let (before, after) = (last.ballot.node, ballot.node);
-        let is_good = now.since(last.since) >= GOOD;
+        let is_good = now.since(last.since) >= STABLE_LEADERSHIP;
         if before == after {
             if is_good && alive {
                 self.failures.remove(&before);
@@ -80,13 +80,13 @@ impl LeaderHistory {
             return;
         }
         if !is_good && !yields(before, after) {
-            self.fail(before, now);
+            self.record_failure(before, now);
         }
         self.last = Some(CurrentLeader { ballot, since: now });
     }
 
     /// Notes that `node` lost its lead early, or did not take over.
-    pub(super) fn fail(&mut self, node: NodeId, now: HostTime) {
+    pub(super) fn record_failure(&mut self, node: NodeId, now: HostTime) {
         let known = self.failures.get(&node);
         let remembered = known.filter(|failure| now < failure.until.plus(failure.wait));
         let wait = remembered.map_or(BACKOFF, |failure| failure.wait * 2);
@@ -97,7 +97,7 @@ impl LeaderHistory {
     }
 
     /// Whether `node` failed lately and is therefore not preferred.
-    pub(super) fn failed_lately(&self, node: NodeId, now: HostTime) -> bool {
+    pub(super) fn has_failed_recently(&self, node: NodeId, now: HostTime) -> bool {
         let failure = self.failures.get(&node);
         failure.is_some_and(|failure| now < failure.until)
     }

@@ -1,6 +1,6 @@
 //! What the node replies reaches the client.
 
-use super::events::past;
+use super::events::event_page;
 use super::requests::tags;
 use super::views::*;
 use super::*;
@@ -47,7 +47,7 @@ fn samples() -> Vec<(&'static str, &'static str, Reply)> {
     let late = Grant { life: Lifetime::Session, session: Some(session), remaining_ms: None, replayed: true, parts: LockSet::one(path("deploy/prod"), Mode::Shared), ..grant() };
     let again = Grant { life: Lifetime::Session, session: Some(session), remaining_ms: None, entered: 2, ..grant() };
     let delayed = Grant { delay_ms: 15_000, ..grant() };
-    let several = Grant { parts: many(), ..grant() };
+    let several = Grant { parts: two_keys(), ..grant() };
     let permits = Grant { parts: LockSet::one(path("jobs"), PERMITS), ..grant() };
     let forever = Grant { life: Lifetime::Static, holder: Bytes::new(), remaining_ms: None, ..grant() };
     let nodes = vec![NodeId::new(1), NodeId::new(2)];
@@ -73,36 +73,36 @@ fn samples() -> Vec<(&'static str, &'static str, Reply)> {
         ("session_opened", "open_session", decided(Answer::SessionOpened { session, ttl_ms: 10_000 }, Some(Token([3; 32])))),
         ("resumed", "resume_session", Reply::Resumed),
         ("kept_alive", "keep_alive", decided(Answer::KeptAlive { session, ttl_ms: 10_000, taken: vec![] }, None)),
-        ("kept_alive_less", "keep_alive", decided(Answer::KeptAlive { session, ttl_ms: 10_000, taken: vec![left(fence, 0), left(fence.next(), 0)] }, None)),
-        ("kept_alive_revoked", "keep_alive", decided(Answer::KeptAlive { session, ttl_ms: 10_000, taken: vec![left(fence, 0), left(fence.next(), 8_000)] }, None)),
+        ("kept_alive_less", "keep_alive", decided(Answer::KeptAlive { session, ttl_ms: 10_000, taken: vec![taken_grant(fence, 0), taken_grant(fence.next(), 0)] }, None)),
+        ("kept_alive_revoked", "keep_alive", decided(Answer::KeptAlive { session, ttl_ms: 10_000, taken: vec![taken_grant(fence, 0), taken_grant(fence.next(), 8_000)] }, None)),
         ("written", "write", decided(Answer::Written { version: Version::new(4097) }, None)),
         ("passed", "pass", decided(Answer::Passed { gate: fence }, None)),
-        ("lock_gated", "query", Reply::Lock { view: gated(), slot, stamp }),
+        ("lock_gated", "query", Reply::Lock { view: gated_lock(), slot, stamp }),
         ("forced", "force_unlock", decided(Answer::Forced { fence, holder: Bytes::from_static(b"alice"), remaining_ms: Some(8_000), hard: true }, None)),
         ("revoked", "revoke", decided(Answer::Forced { fence, holder: Bytes::from_static(b"alice"), remaining_ms: Some(8_000), hard: false }, None)),
         ("forced_static", "force_unlock", decided(Answer::Forced { fence, holder: Bytes::new(), remaining_ms: None, hard: true }, None)),
         ("session_closed", "close_session", decided(Answer::SessionClosed { session }, None)),
         ("killed", "kill_session", decided(Answer::Killed { session, identifier: Bytes::from_static(b"host-7"), remaining_ms: 8_000 }, None)),
         ("lock", "query", Reply::Lock { view: lock(), slot, stamp }),
-        ("lock_entered", "query", Reply::Lock { view: entered(), slot, stamp }),
-        ("lock_with_others", "query", Reply::Lock { view: with_others(), slot, stamp }),
-        ("lock_wanted_back", "query", Reply::Lock { view: wanted_back(), slot, stamp }),
-        ("lock_urgent", "query", Reply::Lock { view: urgent(), slot, stamp }),
-        ("lock_written", "query", Reply::Lock { view: written(), slot, stamp }),
-        ("lock_lost", "query", Reply::Lock { view: lost(), slot, stamp }),
-        ("locks", "list", Reply::Locks { page: Page { locks: vec![free(), lock()], more: true }, slot, stamp }),
+        ("lock_entered", "query", Reply::Lock { view: reentered_lock(), slot, stamp }),
+        ("lock_with_others", "query", Reply::Lock { view: multi_key_lock(), slot, stamp }),
+        ("lock_wanted_back", "query", Reply::Lock { view: revoked_lock(), slot, stamp }),
+        ("lock_urgent", "query", Reply::Lock { view: lock_with_priority(), slot, stamp }),
+        ("lock_written", "query", Reply::Lock { view: lock_with_metadata(), slot, stamp }),
+        ("lock_lost", "query", Reply::Lock { view: lost_lock(), slot, stamp }),
+        ("locks", "list", Reply::Locks { page: Page { locks: vec![free_lock(), lock()], more: true }, slot, stamp }),
         ("no_locks", "list", Reply::Locks { page: Page { locks: vec![], more: false }, slot, stamp }),
-        ("place", "place", Reply::Position { place: Some(place()), slot, stamp }),
-        ("explained_get", "explain_stale", Reply::DryRun { outcome: DryRun::Get(many()), slot, stamp }),
-        ("explained_wait", "explain", Reply::DryRun { outcome: DryRun::Wait { position: 3, by: by() }, slot, stamp }),
-        ("explained_do", "explain", Reply::DryRun { outcome: DryRun::Do { ends: by() }, slot, stamp }),
+        ("place", "place", Reply::Position { place: Some(position_view()), slot, stamp }),
+        ("explained_get", "explain_stale", Reply::DryRun { outcome: DryRun::Get(two_keys()), slot, stamp }),
+        ("explained_wait", "explain", Reply::DryRun { outcome: DryRun::Wait { position: 3, by: blockers() }, slot, stamp }),
+        ("explained_do", "explain", Reply::DryRun { outcome: DryRun::Do { ends: blockers() }, slot, stamp }),
         ("explained_do_no_harm", "explain", Reply::DryRun { outcome: DryRun::Do { ends: vec![] }, slot, stamp }),
-        ("explained_fail", "explain", Reply::DryRun { outcome: DryRun::Fail(Refusal::Held { by: by() }), slot, stamp }),
+        ("explained_fail", "explain", Reply::DryRun { outcome: DryRun::Fail(Refusal::Held { by: blockers() }), slot, stamp }),
         ("place_of_nobody", "place_stale", Reply::Position { place: None, slot, stamp }),
-        ("past", "history", Reply::Events { page: past(), slot, stamp }),
-        ("past_of_nothing", "watch", Reply::Events { page: EventPage { transitions: vec![], is_cut: false, ..past() }, slot, stamp }),
-        ("belongings", "belongings", Reply::SessionContents { contents: Ok(had(vec![grant(), again.clone()])), tokens: vec![Token([5; 32]), Token([6; 32])], slot }),
-        ("belongings_none", "belongings", Reply::SessionContents { contents: Ok(SessionContents { identifier: Bytes::new(), grace_ms: None, waiting: vec![], ..had(vec![]) }), tokens: vec![], slot }),
+        ("past", "history", Reply::Events { page: event_page(), slot, stamp }),
+        ("past_of_nothing", "watch", Reply::Events { page: EventPage { transitions: vec![], is_cut: false, ..event_page() }, slot, stamp }),
+        ("belongings", "belongings", Reply::SessionContents { contents: Ok(session_contents(vec![grant(), again.clone()])), tokens: vec![Token([5; 32]), Token([6; 32])], slot }),
+        ("belongings_none", "belongings", Reply::SessionContents { contents: Ok(SessionContents { identifier: Bytes::new(), grace_ms: None, waiting: vec![], ..session_contents(vec![]) }), tokens: vec![], slot }),
         ("servers", "servers", Reply::Servers { nodes, leader: Some(NodeId::new(2)), applied: slot, digest: 0xfeed }),
         ("lock_stale", "query_stale", Reply::Lock { view: lock(), slot, stamp }),
         ("locks_stale", "list_stale", Reply::Locks { page: Page { locks: vec![lock()], more: true }, slot, stamp }),
@@ -113,45 +113,45 @@ fn samples() -> Vec<(&'static str, &'static str, Reply)> {
     ]
 }
 
-fn no(refusal: Refusal) -> Reply {
+fn refused(refusal: Refusal) -> Reply {
     decided(Answer::Refused(refusal), None)
 }
 
 #[rustfmt::skip]
 fn refusals() -> Vec<(&'static str, &'static str, Reply)> {
     vec![
-        ("held", "set_lock", no(Refusal::Held { by: by() })),
-        ("held_by_delay", "set_lock", no(Refusal::Held { by: lost().delays })),
-        ("wait_timeout", "set_lock_wait", no(Refusal::WaitTimeout { by: by() })),
-        ("wait_cancelled", "set_lock_wait", no(Refusal::Cancelled)),
-        ("not_held", "renew", no(Refusal::NotHeld)),
-        ("over", "set_lock", no(Refusal::Over)),
-        ("not_leased", "renew", no(Refusal::NotLeased)),
-        ("no_such_ticket", "cancel", no(Refusal::NoSuchTicket)),
-        ("session_gone", "keep_alive", no(Refusal::SessionGone)),
+        ("held", "set_lock", refused(Refusal::Held { by: blockers() })),
+        ("held_by_delay", "set_lock", refused(Refusal::Held { by: lost_lock().delays })),
+        ("wait_timeout", "set_lock_wait", refused(Refusal::WaitTimeout { by: blockers() })),
+        ("wait_cancelled", "set_lock_wait", refused(Refusal::Cancelled)),
+        ("not_held", "renew", refused(Refusal::NotHeld)),
+        ("over", "set_lock", refused(Refusal::Over)),
+        ("not_leased", "renew", refused(Refusal::NotLeased)),
+        ("no_such_ticket", "cancel", refused(Refusal::NoSuchTicket)),
+        ("session_gone", "keep_alive", refused(Refusal::SessionGone)),
         ("belongings_gone", "belongings", Reply::SessionContents { contents: Err(Refusal::SessionGone), tokens: vec![], slot: Slot::new(99) }),
-        ("session_killed", "keep_alive", no(Refusal::SessionKilled)),
-        ("no_such_session", "kill_session", no(Refusal::NoSuchSession)),
-        ("identifier_in_use", "open_session", no(Refusal::IdentifierInUse)),
-        ("session_busy", "unlock", no(Refusal::SessionBusy)),
-        ("forgotten", "unlock", no(Refusal::Forgotten)),
-        ("request_id_reused", "unlock", no(Refusal::RequestIdReused)),
-        ("quota", "open_session", no(Refusal::Quota { what: Table::Sessions })),
-        ("has_capacity", "set_lock_permits", no(Refusal::HasCapacity { capacity: 5 })),
-        ("not_covered", "set_lock_reentrant", no(Refusal::NotCovered { by: by() })),
-        ("no_permits", "resize", no(Refusal::NoPermits)),
-        ("entered", "convert", no(Refusal::Entered { entered: 2 })),
-        ("converting", "convert", no(Refusal::Converting)),
-        ("refused_revoked", "convert", no(Refusal::Revoked)),
-        ("upgrade_deadlock", "convert_many", no(Refusal::UpgradeDeadlock { by: by() })),
-        ("tainted", "set_lock_any", no(Refusal::Tainted { taints: tags("broken") })),
-        ("version_moved", "write", no(Refusal::VersionMoved { now: Version::new(4097) })),
-        ("fence_behind", "pass", no(Refusal::FenceBehind { gate: Fence::new(18) })),
-        ("zone_closed", "set_lock", no(Refusal::ZoneClosed)),
-        ("fence_changed", "force_unlock", no(Refusal::FenceChanged { by: by() })),
-        ("deadlock", "set_lock_wait", no(Refusal::Deadlock { by: by() })),
-        ("search_limit", "set_lock_wait", no(Refusal::SearchLimit)),
-        ("invalid_in_log", "renew", no(Refusal::Invalid { what: "the ttl is too short" })),
+        ("session_killed", "keep_alive", refused(Refusal::SessionKilled)),
+        ("no_such_session", "kill_session", refused(Refusal::NoSuchSession)),
+        ("identifier_in_use", "open_session", refused(Refusal::IdentifierInUse)),
+        ("session_busy", "unlock", refused(Refusal::SessionBusy)),
+        ("forgotten", "unlock", refused(Refusal::Forgotten)),
+        ("request_id_reused", "unlock", refused(Refusal::RequestIdReused)),
+        ("quota", "open_session", refused(Refusal::Quota { what: Table::Sessions })),
+        ("has_capacity", "set_lock_permits", refused(Refusal::HasCapacity { capacity: 5 })),
+        ("not_covered", "set_lock_reentrant", refused(Refusal::NotCovered { by: blockers() })),
+        ("no_permits", "resize", refused(Refusal::NoPermits)),
+        ("entered", "convert", refused(Refusal::Entered { entered: 2 })),
+        ("converting", "convert", refused(Refusal::Converting)),
+        ("refused_revoked", "convert", refused(Refusal::Revoked)),
+        ("upgrade_deadlock", "convert_many", refused(Refusal::UpgradeDeadlock { by: blockers() })),
+        ("tainted", "set_lock_any", refused(Refusal::Tainted { taints: tags("broken") })),
+        ("version_moved", "write", refused(Refusal::VersionMoved { now: Version::new(4097) })),
+        ("fence_behind", "pass", refused(Refusal::FenceBehind { gate: Fence::new(18) })),
+        ("zone_closed", "set_lock", refused(Refusal::ZoneClosed)),
+        ("fence_changed", "force_unlock", refused(Refusal::FenceChanged { by: blockers() })),
+        ("deadlock", "set_lock_wait", refused(Refusal::Deadlock { by: blockers() })),
+        ("search_limit", "set_lock_wait", refused(Refusal::SearchLimit)),
+        ("invalid_in_log", "renew", refused(Refusal::Invalid { what: "the ttl is too short" })),
         ("busy", "query", Reply::Failed(Failure::Busy)),
         ("too_fast", "set_lock", Reply::Failed(Failure::TooFast)),
         ("disk_full", "set_lock", Reply::Failed(Failure::DiskFull)),
@@ -165,13 +165,13 @@ fn refusals() -> Vec<(&'static str, &'static str, Reply)> {
 /// The bytes of the reply to the request with this name.
 fn answer_bytes(request: &str, reply: &Reply) -> BytesMut {
     let mut server = server();
-    prove(&mut server);
+    prove_session(&mut server);
     let asks = requests::samples();
     let found = asks.iter().find(|(name, ..)| *name == request);
     let (_, client, ask) = found.unwrap();
     let (asked, _) = read(&mut server, &requests::bytes_of(client, ask));
     let mut out = BytesMut::new();
-    assert!(server.reply(&config(), asked[0].number, reply, &mut out));
+    assert!(server.write_reply(&config(), asked[0].number, reply, &mut out));
     out
 }
 
@@ -246,7 +246,7 @@ fn server_rows(nodes: &[NodeId], leader: Option<NodeId>) -> Vec<ServerRow> {
 }
 
 /// What a client that resumes its session receives.
-fn had_as(reply: Reply) -> ServerMessage {
+fn expected_on_resume(reply: Reply) -> ServerMessage {
     let Reply::SessionContents {
         contents: Ok(contents),
         tokens,
@@ -262,7 +262,7 @@ fn had_as(reply: Reply) -> ServerMessage {
     }
 }
 
-pub(super) fn heard_as(reply: Reply, is_stale: bool) -> ServerMessage {
+pub(super) fn expected_message(reply: Reply, is_stale: bool) -> ServerMessage {
     let at = |slot, stamp| ReadPoint {
         slot,
         stamp,
@@ -282,7 +282,7 @@ pub(super) fn heard_as(reply: Reply, is_stale: bool) -> ServerMessage {
             slot,
         },
         Reply::Resumed => ServerMessage::Resumed { session: SESSION },
-        Reply::SessionContents { .. } => had_as(reply),
+        Reply::SessionContents { .. } => expected_on_resume(reply),
         Reply::Config { .. }
         | Reply::Snapshot { .. }
         | Reply::Sessions { .. }
@@ -328,7 +328,7 @@ pub(super) fn heard_as(reply: Reply, is_stale: bool) -> ServerMessage {
 fn every_answer_is_heard_as_it_was_said() {
     for (name, request, reply) in samples() {
         let heard = messages(&mut answer_bytes(request, &reply));
-        let message = heard_as(reply, request.ends_with("_stale"));
+        let message = expected_message(reply, request.ends_with("_stale"));
         assert_eq!(heard, [Response { id: ID, message }], "{name}");
     }
 }
@@ -396,13 +396,13 @@ fn a_waiting_claim_is_answered_twice_under_one_id() {
         position: 1,
     };
     for answer in [queued, Answer::Granted(grant())] {
-        assert!(server.open().eq([number]), "still open");
-        assert!(server.reply(&config(), number, &decided(answer, None), &mut out));
+        assert!(server.open_requests().eq([number]), "still open");
+        assert!(server.write_reply(&config(), number, &decided(answer, None), &mut out));
     }
-    assert_eq!(server.open().count(), 0);
+    assert_eq!(server.open_requests().count(), 0);
     let again = decided(Answer::Granted(grant()), None);
     assert!(
-        !server.reply(&config(), number, &again, &mut out),
+        !server.write_reply(&config(), number, &again, &mut out),
         "said once"
     );
     let heard = messages(&mut out);
@@ -419,7 +419,7 @@ fn an_answer_of_a_later_version_is_stepped_over() {
     put_execute(&mut bytes, 0x7fff);
     put_execute(&mut bytes, opcodes::PONG);
     let mut caller = ClientConnection::default();
-    let heard = caller.read(&mut bytes).unwrap().unwrap();
+    let heard = caller.read_response(&mut bytes).unwrap().unwrap();
     assert_eq!(
         heard,
         Response {
@@ -433,7 +433,9 @@ fn an_answer_of_a_later_version_is_stepped_over() {
 fn an_answer_that_lacks_something_is_an_error_that_names_it() {
     let mut bytes = BytesMut::new();
     put_execute(&mut bytes, opcodes::UNLOCK);
-    let error = ClientConnection::default().read(&mut bytes).unwrap_err();
+    let error = ClientConnection::default()
+        .read_response(&mut bytes)
+        .unwrap_err();
     let expected = AnswerError::Answer {
         id: RequestId::default(),
         answer: opcodes::UNLOCK,
@@ -450,7 +452,7 @@ fn an_answer_without_end_is_given_up() {
     let mut bytes = BytesMut::new();
     for _ in 0..=(ANSWER_BYTES_MAX >> 14) {
         put_text(&mut bytes, opcodes::KEY_VALUES, &vec![0; 16 << 10]);
-        read = caller.read(&mut bytes);
+        read = caller.read_response(&mut bytes);
         if read.is_err() {
             break;
         }
@@ -475,7 +477,7 @@ proptest! {
         let grant = Grant { fence, session, life, holder, remaining_ms, replayed, ..grant() };
         let reply = decided(Answer::Granted(grant), Some(Token(token)));
         let heard = messages(&mut answer_bytes("set_lock", &reply));
-        prop_assert_eq!(&heard[0].message, &heard_as(reply, false));
+        prop_assert_eq!(&heard[0].message, &expected_message(reply, false));
     }
 }
 
@@ -489,12 +491,12 @@ fn what_servers_said_before_is_still_heard() {
         let digit = |at: usize| u8::from_str_radix(&hex[at..at + 2], 16).unwrap();
         let mut bytes: BytesMut = (0..hex.len()).step_by(2).map(digit).collect();
         let mut caller = ClientConnection::default();
-        let message = caller.read(&mut bytes).unwrap().unwrap().message;
+        let message = caller.read_response(&mut bytes).unwrap().unwrap().message;
         assert!(
             !matches!(message, ServerMessage::Rejected(_)),
             "{name}: {message:?}"
         );
-        assert_eq!(caller.mark(), None, "{name} has no hash");
+        assert_eq!(caller.config_version(), None, "{name} has no hash");
         heard += 1;
     }
     assert_eq!(heard, 3);
@@ -509,6 +511,6 @@ fn a_keep_alive_names_the_configuration() {
     };
     let mut bytes = answer_bytes("keep_alive", &decided(answer, None));
     let mut caller = ClientConnection::default();
-    caller.read(&mut bytes).unwrap().unwrap();
-    assert_eq!(caller.mark(), Some(config().shared().mark()));
+    caller.read_response(&mut bytes).unwrap().unwrap();
+    assert_eq!(caller.config_version(), Some(config().shared().version()));
 }

@@ -8,12 +8,12 @@ const CHANGES: [u8; 3] = [0x01, 0x80, 0xff];
 
 /// Reads `bytes` as a server that trusts the session 0x55. Each request that results must be one
 /// that our client could have sent.
-fn survive(bytes: &[u8]) {
+fn check_arbitrary_bytes(bytes: &[u8]) {
     let mut server = server();
-    prove(&mut server);
+    prove_session(&mut server);
     let (mut asked, mut out) = (Vec::new(), BytesMut::new());
     let mut buffer = BytesMut::from(bytes);
-    let _ = server.read(&config(), &mut buffer, &mut asked, &mut out);
+    let _ = server.read_requests(&config(), &mut buffer, &mut asked, &mut out);
     for one in asked {
         let Request { client, ask, .. } = *one.request;
         if ask == ClientRequest::Me {
@@ -27,22 +27,22 @@ fn survive(bytes: &[u8]) {
             RetryIdentity::None | RetryIdentity::Session { .. } => ID,
         };
         let mut said = BytesMut::new();
-        ClientConnection::default().ask(id, &client, &ask, &mut said);
+        ClientConnection::default().write_request(id, &client, &ask, &mut said);
         let mut fresh = super::server();
-        prove(&mut fresh);
+        prove_session(&mut fresh);
         let (again, _) = read(&mut fresh, &said);
         assert_eq!(again[0].request.ask, ask);
         assert_eq!(again[0].request.client, client);
     }
     let mut caller = ClientConnection::default();
     let mut buffer = BytesMut::from(bytes);
-    while let Ok(Some(_)) = caller.read(&mut buffer) {}
+    while let Ok(Some(_)) = caller.read_response(&mut buffer) {}
     // The client must understand the server's answers to it.
-    while let Some(_heard) = caller_of(&mut out) {}
+    while let Some(_heard) = read_response(&mut out) {}
 }
 
-fn caller_of(out: &mut BytesMut) -> Option<Response> {
-    ClientConnection::default().read(out).unwrap()
+fn read_response(out: &mut BytesMut) -> Option<Response> {
+    ClientConnection::default().read_response(out).unwrap()
 }
 
 /// Each request of the samples, followed by the next one.
@@ -50,7 +50,7 @@ fn sample_pairs() -> Vec<Vec<u8>> {
     let mut caller = ClientConnection::default();
     let samples = requests::samples().into_iter().map(|(_, client, ask)| {
         let mut out = BytesMut::new();
-        caller.ask(ID, &client, &ask, &mut out);
+        caller.write_request(ID, &client, &ask, &mut out);
         out.to_vec()
     });
     let samples: Vec<Vec<u8>> = samples.collect();
@@ -61,7 +61,7 @@ fn sample_pairs() -> Vec<Vec<u8>> {
 fn every_prefix_is_survived() {
     for pair in sample_pairs() {
         for len in 0..pair.len() {
-            survive(&pair[..len]);
+            check_arbitrary_bytes(&pair[..len]);
         }
     }
 }
@@ -72,7 +72,7 @@ fn every_changed_byte_is_survived() {
         for at in 0..pair.len() {
             let mut bytes = pair.clone();
             bytes[at] ^= CHANGES[at % 3];
-            survive(&bytes);
+            check_arbitrary_bytes(&bytes);
         }
     }
 }
@@ -87,8 +87,8 @@ fn every_changed_byte_of_an_answer_is_survived() {
         for at in 0..bytes.len() {
             let mut changed = bytes.clone();
             changed[at] ^= CHANGES[at % 3];
-            survive(&changed);
-            survive(&bytes[..at]);
+            check_arbitrary_bytes(&changed);
+            check_arbitrary_bytes(&bytes[..at]);
         }
     }
 }
@@ -122,11 +122,11 @@ fn any_command() -> impl Strategy<Value = Vec<u8>> {
 proptest! {
     #[test]
     fn any_bytes_are_survived(bytes in prop::collection::vec(any::<u8>(), 0..300)) {
-        survive(&bytes);
+        check_arbitrary_bytes(&bytes);
     }
 
     #[test]
     fn any_commands_are_survived(commands in prop::collection::vec(any_command(), 0..40)) {
-        survive(&commands.concat());
+        check_arbitrary_bytes(&commands.concat());
     }
 }

@@ -14,14 +14,14 @@ fn key() -> PrivateKey {
 }
 
 /// What the edge passes on when a client with this key, or without one, sends `ask`.
-fn said(
+fn send_and_decode(
     server: &mut ServerConnection,
     key: Option<PrivateKey>,
     client: RetryIdentity,
     ask: &ClientRequest,
 ) -> IncomingRequest {
     let mut out = BytesMut::new();
-    ClientConnection::bound_to(key).ask(ID, &client, ask, &mut out);
+    ClientConnection::with_key(key).write_request(ID, &client, ask, &mut out);
     let (mut asked, out) = read(server, &out);
     assert!(out.is_empty(), "{:?}", messages(&mut out.clone()));
     asked.remove(0)
@@ -50,7 +50,7 @@ fn granted(server: &mut ServerConnection, asked: &IncomingRequest) -> Token {
         item: None,
     };
     let mut out = BytesMut::new();
-    assert!(server.reply(&config(), asked.number, &reply, &mut out));
+    assert!(server.write_reply(&config(), asked.number, &reply, &mut out));
     match messages(&mut out).remove(0).message {
         ServerMessage::Decided { token, .. } => token.unwrap(),
         other => panic!("{other:?}"),
@@ -61,9 +61,9 @@ fn granted(server: &mut ServerConnection, asked: &IncomingRequest) -> Token {
 fn a_client_that_names_a_key_gets_a_token_that_is_bound_to_it() {
     let mut server = server();
     let claim = ClientRequest::Acquire(acquire("a", 0));
-    let asked = said(&mut server, None, RetryIdentity::Key(ID), &claim);
+    let asked = send_and_decode(&mut server, None, RetryIdentity::Key(ID), &claim);
     assert_eq!(granted(&mut server, &asked), PLAIN);
-    let asked = said(&mut server, Some(key()), RetryIdentity::Key(ID), &claim);
+    let asked = send_and_decode(&mut server, Some(key()), RetryIdentity::Key(ID), &claim);
     assert_eq!(
         granted(&mut server, &asked),
         PLAIN.bound_to(&key().public())
@@ -73,20 +73,20 @@ fn a_client_that_names_a_key_gets_a_token_that_is_bound_to_it() {
 #[test]
 fn a_client_that_resumes_with_a_key_gets_bound_tokens_again() {
     let mut server = server();
-    prove(&mut server);
+    prove_session(&mut server);
     let after = Fence::default();
     let query = ClientRequest::Read(Query::SessionContents {
         session: SESSION,
         after,
     });
-    let asked = said(&mut server, Some(key()), RetryIdentity::None, &query);
+    let asked = send_and_decode(&mut server, Some(key()), RetryIdentity::None, &query);
     let reply = Reply::SessionContents {
-        contents: Ok(views::had(vec![answers::grant()])),
+        contents: Ok(views::session_contents(vec![answers::grant()])),
         tokens: vec![PLAIN],
         slot: Slot::new(3),
     };
     let mut out = BytesMut::new();
-    assert!(server.reply(&config(), asked.number, &reply, &mut out));
+    assert!(server.write_reply(&config(), asked.number, &reply, &mut out));
     let ServerMessage::SessionContents { tokens, .. } = messages(&mut out).remove(0).message else {
         panic!("it was asked for");
     };
@@ -98,7 +98,7 @@ fn a_client_that_resumes_with_a_key_gets_bound_tokens_again() {
 fn a_retry_without_the_key_is_another_request() {
     let claim = ClientRequest::Acquire(acquire("a", 0));
     let client = |key| {
-        said(&mut server(), key, RetryIdentity::Key(ID), &claim)
+        send_and_decode(&mut server(), key, RetryIdentity::Key(ID), &claim)
             .request
             .client
     };
@@ -119,14 +119,14 @@ fn a_client_with_a_key_signs_what_it_proves() {
         bound: None,
     };
     let release = ClientRequest::release(proof.clone());
-    let asked = said(&mut server(), Some(key()), RetryIdentity::None, &release);
+    let asked = send_and_decode(&mut server(), Some(key()), RetryIdentity::None, &release);
     let signed = proof
         .signed(&key(), SignedAction::Release { all: false })
         .unwrap();
     assert_eq!(asked.request.ask, ClientRequest::release(signed.clone()));
     // A request that another key signed is not changed.
     let other = Some(PrivateKey::new([8; 32]));
-    let asked = said(
+    let asked = send_and_decode(
         &mut server(),
         other,
         RetryIdentity::None,
@@ -139,7 +139,7 @@ fn a_client_with_a_key_signs_what_it_proves() {
 fn what_is_no_key_is_refused() {
     let mut out = BytesMut::new();
     put_fixed(&mut out, opcodes::UNLOCK_PUBLIC_KEY, &[0; 32]);
-    ClientConnection::default().ask(
+    ClientConnection::default().write_request(
         ID,
         &RetryIdentity::None,
         &ClientRequest::Acquire(acquire("a", 0)),
@@ -156,7 +156,7 @@ fn what_is_no_key_is_refused() {
 #[test]
 fn a_client_with_a_key_signs_its_claim_and_need_not() {
     let claim = ClientRequest::Acquire(acquire("a", 0));
-    let asked = said(&mut server(), Some(key()), RetryIdentity::None, &claim);
+    let asked = send_and_decode(&mut server(), Some(key()), RetryIdentity::None, &claim);
     let by = asked.request.claimant.unwrap();
     let text = alloc::format!("take \"a\" exclusive {}", key().public());
     assert_eq!(by.key, key().public());
@@ -165,7 +165,7 @@ fn a_client_with_a_key_signs_its_claim_and_need_not() {
     let with_only = |register, value: &[u8]| {
         let mut out = BytesMut::new();
         put_fixed(&mut out, register, value);
-        ClientConnection::default().ask(ID, &RetryIdentity::None, &claim, &mut out);
+        ClientConnection::default().write_request(ID, &RetryIdentity::None, &claim, &mut out);
         read(&mut server(), &out)
     };
     let (asked, _) = with_only(opcodes::UNLOCK_PUBLIC_KEY, &key().public().0);

@@ -7,7 +7,7 @@ use crate::protocol::command::Cause;
 use crate::query::{Claim, EventId, EventPage, LockEvent, LockEventKind};
 
 /// One event of each kind, and a sign that more was forgotten.
-pub(super) fn past() -> EventPage {
+pub(super) fn event_page() -> EventPage {
     let transition = |(number, what)| {
         let is_of_a_ticket = matches!(what, LockEventKind::Waits | LockEventKind::Left);
         let (fence, ticket) = (Fence::new(17), TicketId::new(12));

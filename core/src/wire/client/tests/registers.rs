@@ -43,13 +43,13 @@ fn the_claim_is_forgotten_when_it_was_made() {
 #[test]
 fn the_session_stays_when_the_claim_was_made() {
     let mut server = server();
-    prove(&mut server);
+    prove_session(&mut server);
     let mut out = BytesMut::new();
     let ask = ClientRequest::Servers;
     let mut caller = ClientConnection::default();
-    caller.ask(ID, &in_session(1), &ask, &mut out);
+    caller.write_request(ID, &in_session(1), &ask, &mut out);
     let first = out.len();
-    caller.ask(ID, &in_session(2), &ask, &mut out);
+    caller.write_request(ID, &in_session(2), &ask, &mut out);
     assert_eq!(out.len() - first, first - 18, "it is not said again");
     let (asked, _) = read(&mut server, &out);
     let clients: Vec<_> = asked.iter().map(|one| one.request.client).collect();
@@ -130,7 +130,7 @@ fn a_length_over_its_cap_ends_the_connection_before_its_bytes_come() {
         let (mut asked, mut out) = (Vec::new(), BytesMut::new());
         let mut buffer = BytesMut::from(bytes);
         let error = server()
-            .read(&config(), &mut buffer, &mut asked, &mut out)
+            .read_requests(&config(), &mut buffer, &mut asked, &mut out)
             .unwrap_err();
         assert_eq!(
             error,
@@ -149,7 +149,7 @@ fn a_name_at_its_cap_is_taken() {
     let name = "n".repeat(1024);
     let mut bytes = BytesMut::new();
     let ask = ClientRequest::Read(Query::Inspect { key: path(&name) });
-    ClientConnection::default().ask(ID, &RetryIdentity::None, &ask, &mut bytes);
+    ClientConnection::default().write_request(ID, &RetryIdentity::None, &ask, &mut bytes);
     assert_eq!(read(&mut server(), &bytes).0[0].request.ask, ask);
 }
 
@@ -157,7 +157,7 @@ fn a_name_at_its_cap_is_taken() {
 fn there_is_no_stream_64() {
     let (mut asked, mut out) = (Vec::new(), BytesMut::new());
     let mut buffer = BytesMut::from(&b"\x20\x02\0\0\0\x40"[..]);
-    let read = server().read(&config(), &mut buffer, &mut asked, &mut out);
+    let read = server().read_requests(&config(), &mut buffer, &mut asked, &mut out);
     assert_eq!(read, Err(StreamError::BadStream { found: 64 }));
     assert_eq!(refusal(&mut out).code, codes::BAD_STREAM.number);
     let (asked, _) = super::read(
@@ -250,17 +250,17 @@ fn a_zone_is_known_by_its_name_as_soon_as_the_configuration_has_it() {
         quota: Quota::default(),
     };
     let before = config();
-    let (at, seen) = (Slot::new(5), before.shared().mark().change);
+    let (at, seen) = (Slot::new(5), before.shared().version().change);
     let after = before
         .shared()
         .apply(at, ClusterTime::ZERO, "", seen, &change);
-    let after = Config::of(before.me(), after.unwrap()).unwrap();
+    let after = Config::from_shared(before.me(), after.unwrap()).unwrap();
     let mut server = server();
     let mut ask = |config: &Config| {
         let (mut asked, mut out) = (Vec::new(), BytesMut::new());
         let mut buffer = BytesMut::from(&bytes[..]);
         server
-            .read(config, &mut buffer, &mut asked, &mut out)
+            .read_requests(config, &mut buffer, &mut asked, &mut out)
             .unwrap();
         asked.first().map(|asked| asked.request.zone)
     };
@@ -314,7 +314,7 @@ fn only_a_client_that_proved_a_session_uses_it() {
         let bytes = requests::bytes_of(&client, &ask);
         refused_as(&bytes, codes::UNPROVED_SESSION);
         let mut server = server();
-        prove(&mut server);
+        prove_session(&mut server);
         assert_eq!(read(&mut server, &bytes).0[0].request.ask, ask);
     }
 }
@@ -328,7 +328,7 @@ fn a_wrong_secret_proves_nothing() {
     };
     let (asked, mut out) = read(&mut server, &requests::bytes_of(&RetryIdentity::None, &ask));
     let failed = Reply::Failed(Failure::BadProof);
-    server.reply(&config(), asked[0].number, &failed, &mut out);
+    server.write_reply(&config(), asked[0].number, &failed, &mut out);
     let keep_alive = ClientRequest::KeepAlive { session: SESSION };
     let (asked, mut out) = read(
         &mut server,
@@ -349,7 +349,7 @@ fn one_request_too_many_is_busy_and_one_answer_makes_room() {
     assert_eq!(more, []);
     assert_eq!(refusal(&mut out).code, codes::BUSY.number);
     let failed = Reply::Failed(Failure::NoQuorum);
-    server.reply(&config(), asked[7].number, &failed, &mut out);
+    server.write_reply(&config(), asked[7].number, &failed, &mut out);
     assert_eq!(read(&mut server, &request).0.len(), 1);
 }
 
@@ -376,7 +376,7 @@ fn a_connection_has_at_most_64_sessions() {
             unheard: None,
             item: None,
         };
-        server.reply(&config(), asked[0].number, &reply, &mut out);
+        server.write_reply(&config(), asked[0].number, &reply, &mut out);
     }
     let (asked, mut out) = read(&mut server, &open);
     assert_eq!(asked, []);
@@ -387,9 +387,9 @@ fn a_connection_has_at_most_64_sessions() {
 fn a_client_of_another_cluster_is_told() {
     let mut out = BytesMut::new();
     let mut caller = ClientConnection::default();
-    caller.hello(ID, ClusterId([7; 16]), &mut out);
-    caller.hello(ID, ClusterId([8; 16]), &mut out);
-    caller.ping(ID, &mut out);
+    caller.write_hello(ID, ClusterId([7; 16]), &mut out);
+    caller.write_hello(ID, ClusterId([8; 16]), &mut out);
+    caller.write_ping(ID, &mut out);
     let (_, mut out) = read(&mut server(), &out);
     let heard = messages(&mut out);
     assert!(matches!(heard[0].message, ServerMessage::Hello { .. }));
@@ -428,7 +428,7 @@ fn a_connection_has_at_most_64_sessions_however_fast_it_asks() {
             session: SessionId::new(number),
             secret: Token([3; 32]),
         };
-        ClientConnection::default().ask(
+        ClientConnection::default().write_request(
             RequestId::new(number),
             &RetryIdentity::None,
             &ask,
@@ -446,9 +446,9 @@ fn a_connection_has_at_most_64_sessions_however_fast_it_asks() {
     // A session that could not be resumed frees its place for another one. The others keep theirs.
     let mut out = BytesMut::new();
     let gone = Reply::Failed(Failure::NoQuorum);
-    assert!(server.reply(&config(), asked[0], &gone, &mut out));
+    assert!(server.write_reply(&config(), asked[0], &gone, &mut out));
     for number in &asked[1..] {
-        assert!(server.reply(&config(), *number, &Reply::Resumed, &mut out));
+        assert!(server.write_reply(&config(), *number, &Reply::Resumed, &mut out));
     }
     assert!(resume(&mut server, most + 2).is_ok());
     assert_eq!(resume(&mut server, most + 3), busy);

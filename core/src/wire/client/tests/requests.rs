@@ -35,7 +35,7 @@ fn convert(session: Option<SessionId>, parts: LockSet, wait_ms: u64) -> ClientRe
     })
 }
 
-fn taken(by: &str) -> Force {
+fn force_by(by: &str) -> Force {
     Force {
         key: path("deploy/prod"),
         fence: Fence::new(17),
@@ -54,7 +54,7 @@ pub(super) fn tags(name: &str) -> Tags {
 /// A claim for any one of two locks that tolerates taints.
 fn any_lock() -> Acquire {
     Acquire {
-        parts: many(),
+        parts: two_keys(),
         tolerates: tags("night"),
         any: Some(1),
         ..acquire("deploy/prod", 30_000)
@@ -94,7 +94,7 @@ pub(super) fn samples() -> Vec<(&'static str, RetryIdentity, ClientRequest)> {
     let session = SESSION;
     let by_id = RetryIdentity::Key(ID);
     let shared = Acquire { parts: LockSet::one(path("deploy/prod"), Mode::Shared), life: Lifetime::Static, holder: Bytes::new(), ..acquire("deploy/prod", 0) };
-    let many = Acquire { parts: many(), ..acquire("deploy/prod", 0) };
+    let many = Acquire { parts: two_keys(), ..acquire("deploy/prod", 0) };
     let mode = Acquire { parts: LockSet::one(path("a"), Mode::ProtectedWrite), ..acquire("a", 0) };
     let permits = Acquire { parts: LockSet::one(path("jobs"), PERMITS), ..acquire("jobs", 0) };
     let again = Acquire { life: Lifetime::Session, reentrant: true, ..acquire("deploy/prod", 0) };
@@ -109,10 +109,10 @@ pub(super) fn samples() -> Vec<(&'static str, RetryIdentity, ClientRequest)> {
         ("set_lock_mode", by_id, ClientRequest::Acquire(mode)),
         ("set_lock_permits", by_id, ClientRequest::Acquire(permits)),
         ("resize", by_id, ClientRequest::Resize { key: path("jobs"), capacity: 300 }),
-        ("force_unlock", by_id, ClientRequest::Force(taken("olga"))),
-        ("revoke", by_id, ClientRequest::Force(Force { after_ms: Some(30_000), ..taken("olga") })),
-        ("force_unlock_nameless", none, ClientRequest::Force(taken(""))),
-        ("kill_session", by_id, ClientRequest::Kill(Kill { session: SessionId::new(7), cause: taken("olga").cause })),
+        ("force_unlock", by_id, ClientRequest::Force(force_by("olga"))),
+        ("revoke", by_id, ClientRequest::Force(Force { after_ms: Some(30_000), ..force_by("olga") })),
+        ("force_unlock_nameless", none, ClientRequest::Force(force_by(""))),
+        ("kill_session", by_id, ClientRequest::Kill(Kill { session: SessionId::new(7), cause: force_by("olga").cause })),
         ("set_lock_wait", by_id, ClientRequest::Acquire(acquire("deploy/prod", 30_000))),
         ("set_lock_wait_session", in_session(4), ClientRequest::Acquire(lives)),
         ("set_lock_reentrant", in_session(6), ClientRequest::Acquire(again)),
@@ -131,7 +131,7 @@ pub(super) fn samples() -> Vec<(&'static str, RetryIdentity, ClientRequest)> {
         ("renew", none, ClientRequest::Renew { proof: proof(None), ttl_ms: None }),
         ("renew_ttl", none, ClientRequest::Renew { proof: proof(None), ttl_ms: Some(60_000) }),
         ("convert", none, convert(None, LockSet::one(path("deploy/prod"), Mode::Shared), 0)),
-        ("convert_many", in_session(8), convert(Some(session), super::many(), 30_000)),
+        ("convert_many", in_session(8), convert(Some(session), two_keys(), 30_000)),
         ("cancel", none, ClientRequest::Cancel { ticket: TicketId::new(12) }),
         ("open_session", by_id, ClientRequest::OpenSession { ttl_ms: 10_000, identifier: Bytes::new(), threads: false, grace_ms: None }),
         ("open_session_named", by_id, ClientRequest::OpenSession { ttl_ms: 10_000, identifier: Bytes::from_static(b"host-7"), threads: false, grace_ms: None }),
@@ -163,7 +163,7 @@ fn queries() -> Vec<(&'static str, RetryIdentity, ClientRequest)> {
         ("explain", none, explain(ClientRequest::Acquire(acquire("deploy/prod", 0)), false)),
         ("explain_stale", none, explain(ClientRequest::Acquire(any_lock()), true)),
         ("explain_unlock", in_session(9), explain(ClientRequest::release(proof(Some(session))), false)),
-        ("explain_kill", none, explain(ClientRequest::Kill(Kill { session: SessionId::new(7), cause: taken("olga").cause }), false)),
+        ("explain_kill", none, explain(ClientRequest::Kill(Kill { session: SessionId::new(7), cause: force_by("olga").cause }), false)),
         ("place_stale", none, ClientRequest::Stale(Query::Position { ticket: TicketId::new(12) })),
         ("history", none, ClientRequest::Read(Query::Events(EventQuery { of: Scope::Lock(path("deploy/prod")), after: None, limit: 20 }))),
         ("history_of_some", none, ClientRequest::Read(Query::Events(EventQuery { of: some(), after: Some(EventId { slot: Slot::new(99), number: 2 }), limit: 20 }))),
@@ -181,7 +181,7 @@ fn queries() -> Vec<(&'static str, RetryIdentity, ClientRequest)> {
 
 pub(super) fn bytes_of(client: &RetryIdentity, ask: &ClientRequest) -> Bytes {
     let mut out = BytesMut::new();
-    ClientConnection::default().ask(ID, client, ask, &mut out);
+    ClientConnection::default().write_request(ID, client, ask, &mut out);
     out.freeze()
 }
 
@@ -200,11 +200,11 @@ fn the_bytes_are_the_golden_ones() {
 #[test]
 fn every_request_is_heard_as_it_was_said() {
     let trace = TraceId(0x4bf9_2f35_77b3_4da6_a3ce_929d_0e0e_4736);
-    let (mut server, mut caller) = (server(), ClientConnection::default().traced(trace));
-    prove(&mut server);
+    let (mut server, mut caller) = (server(), ClientConnection::default().with_trace(trace));
+    prove_session(&mut server);
     for (name, client, ask) in samples() {
         let mut said = BytesMut::new();
-        caller.ask(ID, &client, &ask, &mut said);
+        caller.write_request(ID, &client, &ask, &mut said);
         let (asked, out) = read(&mut server, &said);
         assert!(out.is_empty(), "{name}");
         let request = Request {
@@ -227,16 +227,16 @@ fn every_request_is_heard_as_it_was_said() {
 fn requests_come_out_of_a_stream_however_it_is_cut() {
     let (mut stream, mut caller) = (BytesMut::new(), ClientConnection::default());
     for (_, client, ask) in samples() {
-        caller.ask(ID, &client, &ask, &mut stream);
+        caller.write_request(ID, &client, &ask, &mut stream);
     }
     for piece in [1, 3, 50] {
         let mut server = server();
-        prove(&mut server);
+        prove_session(&mut server);
         let (mut buffer, mut asked, mut out) = (BytesMut::new(), Vec::new(), BytesMut::new());
         for bytes in stream.chunks(piece) {
             buffer.extend_from_slice(bytes);
             server
-                .read(&config(), &mut buffer, &mut asked, &mut out)
+                .read_requests(&config(), &mut buffer, &mut asked, &mut out)
                 .unwrap();
         }
         let heard: Vec<_> = asked.into_iter().map(|one| one.request.ask).collect();
@@ -271,7 +271,11 @@ fn what_is_not_said_has_a_default() {
 /// A client that takes a lock from its holder must confirm that it knows the consequences.
 #[test]
 fn what_is_not_said_to_be_hard_is_not_taken() {
-    let mut said = bytes_of(&RetryIdentity::None, &ClientRequest::Force(taken("olga"))).to_vec();
+    let mut said = bytes_of(
+        &RetryIdentity::None,
+        &ClientRequest::Force(force_by("olga")),
+    )
+    .to_vec();
     let hard = said.windows(3).position(|bytes| bytes == [0, 0x0e, 1]);
     said[hard.unwrap() + 2] = 0;
     let (asked, mut out) = read(&mut server(), &said);
@@ -342,7 +346,7 @@ proptest! {
         let delay_ms = delay_ms.into();
         let ask = ClientRequest::Acquire(Acquire { wait_ms, holder, reentrant, delay_ms, priority, ..Acquire::of(parts, life) });
         let mut server = server();
-        prove(&mut server);
+        prove_session(&mut server);
         let (asked, _) = read(&mut server, &bytes_of(&client, &ask));
         prop_assert_eq!(&asked[0].request.ask, &ask);
         prop_assert_eq!(asked[0].request.client, client);

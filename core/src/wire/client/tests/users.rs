@@ -24,7 +24,7 @@ pub(super) fn on_behalf_of() -> Bytes {
         ClientConnection::default().on_behalf_of("alice"),
         BytesMut::new(),
     );
-    caller.ask(ID, &RetryIdentity::None, &ClientRequest::Me, &mut out);
+    caller.write_request(ID, &RetryIdentity::None, &ClientRequest::Me, &mut out);
     out.freeze()
 }
 
@@ -64,7 +64,7 @@ pub(super) fn answers() -> Vec<(&'static str, Bytes)> {
     let answer = |(name, reply): (&'static str, Reply)| {
         let (mut server, mut out) = (server(), BytesMut::new());
         let (asked, _) = read(&mut server, &authenticate());
-        assert!(server.reply(&config(), asked[0].number, &reply, &mut out));
+        assert!(server.write_reply(&config(), asked[0].number, &reply, &mut out));
         (name, out.freeze())
     };
     replies().into_iter().map(answer).collect()
@@ -76,7 +76,12 @@ fn what_follows_an_unreadable_api_key_is_asked_with_an_unknown_one() {
     put_execute(&mut without_key, opcodes::AUTHENTICATE);
     assert!(read(&mut server, &without_key).0.is_empty());
     let mut next = BytesMut::new();
-    ClientConnection::default().ask(ID, &RetryIdentity::None, &ClientRequest::Servers, &mut next);
+    ClientConnection::default().write_request(
+        ID,
+        &RetryIdentity::None,
+        &ClientRequest::Servers,
+        &mut next,
+    );
     let (asked, _) = read(&mut server, &next);
     let unknown = Principal::Key(KeyHash::default());
     assert_eq!(asked[0].request.principal, unknown);
@@ -86,9 +91,9 @@ fn what_follows_an_unreadable_api_key_is_asked_with_an_unknown_one() {
 fn what_follows_an_api_key_is_asked_as_its_user() {
     let (mut server, mut said) = (server(), BytesMut::new());
     let mut caller = ClientConnection::default();
-    caller.ask(ID, &RetryIdentity::None, &ClientRequest::Servers, &mut said);
+    caller.write_request(ID, &RetryIdentity::None, &ClientRequest::Servers, &mut said);
     said.extend_from_slice(&authenticate());
-    caller.ask(ID, &RetryIdentity::None, &ClientRequest::Servers, &mut said);
+    caller.write_request(ID, &RetryIdentity::None, &ClientRequest::Servers, &mut said);
     let (asked, out) = read(&mut server, &said);
     assert!(out.is_empty());
     let key = Principal::Key(KeyHash::of(API_KEY));
@@ -110,11 +115,11 @@ fn a_caller_says_its_api_key_before_all_else() {
     let api_key = ApiKey(API_KEY.into());
     assert!(!format!("{api_key:?}").contains("5f0c"));
     let (mut caller, mut said) = (
-        ClientConnection::default().as_user(&api_key),
+        ClientConnection::default().with_api_key(&api_key),
         BytesMut::new(),
     );
     for _ in 0..2 {
-        caller.ask(ID, &RetryIdentity::None, &ClientRequest::Servers, &mut said);
+        caller.write_request(ID, &RetryIdentity::None, &ClientRequest::Servers, &mut said);
     }
     let (asked, _) = read(&mut server(), &said);
     let asks: Vec<_> = asked.iter().map(|asked| &asked.request.ask).collect();
@@ -150,13 +155,13 @@ fn only_an_answer_about_the_api_key_makes_a_client_known() {
     let (mut server, mut caller) = (server(), ClientConnection::default());
     let mut said = BytesMut::from(&authenticate()[..]);
     for _ in 1..cases.len() {
-        caller.ask(ID, &RetryIdentity::None, &ClientRequest::Servers, &mut said);
+        caller.write_request(ID, &RetryIdentity::None, &ClientRequest::Servers, &mut said);
     }
     let (asked, _) = read(&mut server, &said);
     assert_eq!(asked.len(), cases.len());
     for (asked, (failure, is_anonymous)) in asked.iter().zip(cases) {
         let reply = failed(failure);
-        assert!(server.reply(&config(), asked.number, &reply, &mut BytesMut::new()));
+        assert!(server.write_reply(&config(), asked.number, &reply, &mut BytesMut::new()));
         assert_eq!(server.is_anonymous(), is_anonymous, "{reply:?}");
     }
 }
@@ -200,7 +205,7 @@ fn a_client_is_told_its_user_or_why_authentication_failed() {
 fn a_user_does_not_hear_from_the_protocol_which_zones_there_are() {
     let mut said = BytesMut::from(&authenticate()[..]);
     let mut caller = ClientConnection::default().in_zone("other");
-    caller.ask(
+    caller.write_request(
         ID,
         &RetryIdentity::None,
         &ClientRequest::Acquire(acquire("a", 0)),
@@ -221,10 +226,10 @@ fn a_caller_says_on_whose_behalf_it_asks() {
         BytesMut::new(),
     );
     for _ in 0..2 {
-        caller.ask(ID, &RetryIdentity::None, &ClientRequest::Servers, &mut said);
+        caller.write_request(ID, &RetryIdentity::None, &ClientRequest::Servers, &mut said);
     }
     put_text(&mut said, opcodes::ON_BEHALF_OF, b"");
-    caller.ask(ID, &RetryIdentity::None, &ClientRequest::Servers, &mut said);
+    caller.write_request(ID, &RetryIdentity::None, &ClientRequest::Servers, &mut said);
     let (asked, _) = read(&mut server(), &said);
     let others: Vec<_> = asked
         .iter()

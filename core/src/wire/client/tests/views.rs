@@ -10,14 +10,14 @@ use crate::query::{
     WaitingView,
 };
 
-pub(super) fn wanted_back() -> LockView {
+pub(super) fn revoked_lock() -> LockView {
     let mut view = lock();
     view.holders[0].revoked_ms = Some(25_000);
     view
 }
 
 /// A lock whose holder has two more locks by the same grant.
-pub(super) fn with_others() -> LockView {
+pub(super) fn multi_key_lock() -> LockView {
     let mut view = lock();
     let pairs = [("env", Value::String("prod".into()))];
     let pairs = Key::from_pairs(&pairs).unwrap();
@@ -25,14 +25,14 @@ pub(super) fn with_others() -> LockView {
     view
 }
 
-pub(super) const fn left(fence: Fence, remaining_ms: u64) -> TakenGrant {
+pub(super) const fn taken_grant(fence: Fence, remaining_ms: u64) -> TakenGrant {
     TakenGrant {
         fence,
         remaining_ms,
     }
 }
 
-pub(super) fn by() -> Vec<Blocker> {
+pub(super) fn blockers() -> Vec<Blocker> {
     let blocker = |holder, fence| Blocker {
         holder: Bytes::from_static(holder),
         fence: Fence::new(fence),
@@ -70,15 +70,15 @@ pub(super) fn lock() -> LockView {
 }
 
 /// A lock with a waiting claim that has a priority.
-pub(super) fn urgent() -> LockView {
+pub(super) fn lock_with_priority() -> LockView {
     let mut view = lock();
     view.waiters[0].priority = 9;
     view
 }
 
 /// A lock with a gate but no data.
-pub(super) fn gated() -> LockView {
-    let card = written().card.map(|card| MetadataView {
+pub(super) fn gated_lock() -> LockView {
+    let card = lock_with_metadata().card.map(|card| MetadataView {
         version: Version::default(),
         value: Bytes::new(),
         fence: Fence::default(),
@@ -86,11 +86,14 @@ pub(super) fn gated() -> LockView {
         labels: Tags::NONE,
         ..card
     });
-    LockView { card, ..written() }
+    LockView {
+        card,
+        ..lock_with_metadata()
+    }
 }
 
 /// A lock with data.
-pub(super) fn written() -> LockView {
+pub(super) fn lock_with_metadata() -> LockView {
     let card = MetadataView {
         version: Version::new(4097),
         value: Bytes::from_static(b"10.0.0.7"),
@@ -101,17 +104,20 @@ pub(super) fn written() -> LockView {
     };
     LockView {
         card: Some(card),
-        ..free()
+        ..free_lock()
     }
 }
 
 /// A lock that was lost a moment ago.
-pub(super) fn lost() -> LockView {
+pub(super) fn lost_lock() -> LockView {
     let delays = vec![Blocker {
         delay_ms: Some(9_000),
-        ..by().remove(0)
+        ..blockers().remove(0)
     }];
-    LockView { delays, ..free() }
+    LockView {
+        delays,
+        ..free_lock()
+    }
 }
 
 pub(super) fn held() -> Verdict {
@@ -124,23 +130,23 @@ pub(super) fn held() -> Verdict {
 }
 
 /// A lock that its session has entered three times.
-pub(super) fn entered() -> LockView {
+pub(super) fn reentered_lock() -> LockView {
     let mut view = lock();
     view.holders[0].entered = 3;
     view
 }
 
-pub(super) fn place() -> PositionView {
+pub(super) fn position_view() -> PositionView {
     PositionView {
         ticket: TicketId::new(12),
         position: 2,
-        ahead: urgent().waiters,
+        ahead: lock_with_priority().waiters,
         eta_ms: Some(90_000),
     }
 }
 
 /// The content of a session that holds these grants.
-pub(super) fn had(grants: Vec<Grant>) -> SessionContents {
+pub(super) fn session_contents(grants: Vec<Grant>) -> SessionContents {
     SessionContents {
         session: SESSION,
         identifier: Bytes::from_static(b"host-7"),
@@ -151,14 +157,14 @@ pub(super) fn had(grants: Vec<Grant>) -> SessionContents {
         grants,
         more: true,
         waiting: vec![WaitingView {
-            waiter: urgent().waiters.remove(0),
+            waiter: lock_with_priority().waiters.remove(0),
             parts: LockSet::one(path("deploy/prod"), Mode::Shared),
             position: 3,
         }],
     }
 }
 
-pub(super) fn free() -> LockView {
+pub(super) fn free_lock() -> LockView {
     LockView {
         key: path("a"),
         holders: vec![],

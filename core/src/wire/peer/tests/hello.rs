@@ -22,7 +22,7 @@ fn handshake(me: u64) -> PeerHandshake {
     PeerHandshake::new(config, Incarnation::new(100 + me), Boot::new(5))
 }
 
-const fn mark(change: u64, hash: u64) -> ConfigVersion {
+const fn config_version(change: u64, hash: u64) -> ConfigVersion {
     ConfigVersion {
         change: ChangeId::new(change),
         hash,
@@ -78,8 +78,8 @@ pub(super) fn samples() -> Vec<(&'static str, FrameBody)> {
         (
             "refused_forked",
             HelloRefusal::Forked {
-                expected: mark(9, 10),
-                found: mark(300, 11),
+                expected: config_version(9, 10),
+                found: config_version(300, 11),
             },
         ),
         ("refused_removed", HelloRefusal::Removed { node }),
@@ -123,7 +123,7 @@ fn founding_samples() -> [(&'static str, FrameBody); 3] {
 /// What server 2 sends when it wants to found the cluster with servers 1 and 3.
 fn founder() -> BootstrapMessage {
     let bootstrap = Bootstrap::begin(config(7, 2, &[1, 2, 3]), None, Incarnation::new(102));
-    bootstrap.unwrap().message(NodeId::new(1))
+    bootstrap.unwrap().message_for(NodeId::new(1))
 }
 
 #[test]
@@ -133,7 +133,7 @@ fn a_cluster_that_stands_lets_only_those_found_it_that_it_began_with() {
     let stands = HelloRefusal::Stands { node };
     assert_eq!(door.answer_founder(&founder()), Err(stands));
     let (expected, found) = (Incarnation::new(102), Incarnation::new(103));
-    door.remember(node, expected, Boot::new(0));
+    door.restore_incarnation(node, expected, Boot::new(0));
     let answer = door.answer_founder(&founder()).unwrap();
     assert_eq!(answer.stage, BootstrapStage::Founded(expected));
     assert_eq!(
@@ -150,7 +150,7 @@ fn a_cluster_that_stands_lets_only_those_found_it_that_it_began_with() {
         found,
     };
     assert_eq!(door.answer_founder(&wiped), Err(refusal));
-    door.update(changes(&[Change::Remove { node }]));
+    door.set_config(config_after_changes(&[Change::Remove { node }]));
     assert_eq!(
         door.answer_founder(&founder()),
         Ok(answer),
@@ -176,7 +176,7 @@ fn founders_out_of_order_are_no_frame() {
         .position(|three| three == [1, 0xa2, 0x22])
         .unwrap();
     frame[at] = 2;
-    super::mend(&mut frame);
+    super::fix_crc(&mut frame);
     assert_eq!(parse(&frame.into()), Err(FrameError::Head));
 }
 
@@ -265,7 +265,7 @@ fn the_hello_of_a_foreign_server_is_refused_with_a_reason() {
 }
 
 /// What server 1 knows after one change at slot `at`.
-fn after(at: u64, location: &str) -> Config {
+fn config_after_change(at: u64, location: &str) -> Config {
     let config = config(7, 1, &[1, 2, 3]);
     let moved = Member {
         location: location.into(),
@@ -273,18 +273,18 @@ fn after(at: u64, location: &str) -> Config {
     };
     let change = Change::Member(moved);
     let shared = config.shared();
-    let expect = shared.mark().change;
+    let expect = shared.version().change;
     let next = shared.apply(Slot::new(at), ClusterTime::ZERO, "", expect, &change);
-    Config::of(NodeId::new(1), next.unwrap()).unwrap()
+    Config::from_shared(NodeId::new(1), next.unwrap()).unwrap()
 }
 
 #[test]
 fn a_fork_is_refused() {
     let mut door = handshake(1);
-    door.update(after(9, "here"));
+    door.set_config(config_after_change(9, "here"));
     let (expected, found) = (
-        after(9, "here").shared().mark(),
-        after(9, "there").shared().mark(),
+        config_after_change(9, "here").shared().version(),
+        config_after_change(9, "there").shared().version(),
     );
     let forked = changed(|hello| hello.mark = found);
     let refusal = HelloRefusal::Forked { expected, found };
@@ -294,22 +294,22 @@ fn a_fork_is_refused() {
 #[test]
 fn one_that_is_behind_or_ahead_comes_in() {
     let mut door = handshake(1);
-    let ahead = changed(|hello| hello.mark = after(9, "here").shared().mark());
+    let ahead = changed(|hello| hello.mark = config_after_change(9, "here").shared().version());
     assert_eq!(door.admit(&ahead), Ok(()));
-    door.update(after(9, "here"));
+    door.set_config(config_after_change(9, "here"));
     assert_eq!(door.admit(&hello()), Ok(()));
     assert_eq!(door.admit(&ahead), Ok(()));
 }
 
 /// Server 1's view of the cluster after these changes, one in each slot.
-fn changes(changes: &[Change]) -> Config {
+fn config_after_changes(changes: &[Change]) -> Config {
     let mut shared = config(7, 1, &[1, 2, 3]).shared().clone();
     for (slot, change) in (10..).zip(changes) {
-        let expect = shared.mark().change;
+        let expect = shared.version().change;
         let next = shared.apply(Slot::new(slot), ClusterTime::ZERO, "", expect, change);
         shared = next.unwrap();
     }
-    Config::of(NodeId::new(1), shared).unwrap()
+    Config::from_shared(NodeId::new(1), shared).unwrap()
 }
 
 fn joining(role: Role) -> Change {
@@ -323,9 +323,9 @@ fn joining(role: Role) -> Change {
 #[test]
 fn one_that_was_a_member_hears_that_it_is_not_any_more() {
     let node = NodeId::new(4);
-    let gone = changes(&[joining(Role::Observer), Change::Remove { node }]);
+    let gone = config_after_changes(&[joining(Role::Observer), Change::Remove { node }]);
     let mut door = handshake(1);
-    door.update(gone);
+    door.set_config(gone);
     let four = changed(|hello| hello.node = node);
     assert_eq!(door.admit(&four), Err(HelloRefusal::Removed { node }));
     // No server ever had this number.
@@ -355,22 +355,29 @@ fn a_joining_server_connects_once_it_is_admitted() {
         },
     ];
     let mut door = handshake(1);
-    door.update(changes(&asked));
+    door.set_config(config_after_changes(&asked));
     let four = changed(|hello| hello.node = node);
     assert_eq!(door.admit(&four), Err(HelloRefusal::NotApproved { node }));
     // It may have been admitted since then, by a change that only it knows of.
-    let later =
-        changed(|hello| (hello.node, hello.mark) = (node, after(99, "here").shared().mark()));
+    let later = changed(|hello| {
+        (hello.node, hello.mark) = (node, config_after_change(99, "here").shared().version())
+    });
     assert_eq!(door.admit(&later), Ok(()));
     let [invite, join] = asked;
-    door.update(changes(&[invite, join, Change::Approve { node }]));
+    door.set_config(config_after_changes(&[
+        invite,
+        join,
+        Change::Approve { node },
+    ]));
     assert_eq!(door.admit(&four), Ok(()));
 }
 
 #[test]
 fn a_server_that_was_away_admits_a_member_that_only_the_others_know() {
     let mut door = handshake(1);
-    let newer = changes(&[joining(Role::Voter)]).shared().mark();
+    let newer = config_after_changes(&[joining(Role::Voter)])
+        .shared()
+        .version();
     let four = |incarnation| {
         changed(|hello| {
             hello.node = NodeId::new(4);
@@ -381,7 +388,7 @@ fn a_server_that_was_away_admits_a_member_that_only_the_others_know() {
     assert_eq!(door.admit(&four(4)), Ok(()));
     // Nothing about it is stored before it is known that there is such a member.
     assert_eq!(door.admit(&four(5)), Ok(()));
-    door.update(changes(&[joining(Role::Voter)]));
+    door.set_config(config_after_changes(&[joining(Role::Voter)]));
     assert_eq!(door.admit(&four(5)), Ok(()));
     let refused = door.admit(&four(4));
     assert!(
@@ -394,7 +401,7 @@ fn a_server_that_was_away_admits_a_member_that_only_the_others_know() {
 fn a_second_server_is_called_so_even_if_its_list_differs() {
     let mut door = handshake(1);
     assert_eq!(door.admit(&hello()), Ok(()));
-    let mut second = changed(|hello| hello.mark = mark(0, 11));
+    let mut second = changed(|hello| hello.mark = config_version(0, 11));
     second.incarnation = Incarnation::new(9);
     let refused = door.admit(&second);
     assert!(
@@ -407,9 +414,9 @@ fn a_second_server_is_called_so_even_if_its_list_differs() {
 fn lists_that_differ_are_a_fork_from_the_start() {
     let mut door = handshake(1);
     let other = config(7, 2, &[1, 2]);
-    let found = other.shared().mark();
+    let found = other.shared().version();
     let stranger = changed(|hello| hello.mark = found);
-    let expected = config(7, 1, &[1, 2, 3]).shared().mark();
+    let expected = config(7, 1, &[1, 2, 3]).shared().version();
     let refusal = HelloRefusal::Forked { expected, found };
     assert_eq!(door.admit(&stranger), Err(refusal));
 }
@@ -428,7 +435,7 @@ fn nothing_of_a_foreign_server_is_remembered() {
 #[test]
 fn two_data_directories_with_one_number_never_both_come_in() {
     let mut door = handshake(1);
-    door.remember(NodeId::new(2), Incarnation::new(55), Boot::new(1));
+    door.restore_incarnation(NodeId::new(2), Incarnation::new(55), Boot::new(1));
     let refusal = HelloRefusal::Incarnation {
         node: NodeId::new(2),
         expected: Incarnation::new(55),
@@ -456,7 +463,7 @@ fn an_earlier_start_stays_outside_once_a_later_one_was_heard() {
 #[test]
 fn a_frame_of_another_sender_is_not_taken_for_the_links() {
     let expected = hello().header();
-    assert_eq!(hello().check(&expected), Ok(()));
+    assert_eq!(hello().check_header(&expected), Ok(()));
     let others = [
         FrameHeader {
             group: GroupId::new(1),
@@ -485,7 +492,7 @@ fn a_frame_of_another_sender_is_not_taken_for_the_links() {
     ];
     for found in others {
         assert_eq!(
-            hello().check(&found),
+            hello().check_header(&found),
             Err(FrameError::Sender { expected, found })
         );
     }
@@ -497,10 +504,10 @@ fn a_data_directory_that_was_let_in_once_is_known_at_the_next_start() {
     assert_eq!(before.admit(&hello()), Ok(()));
     let mut door = handshake(1);
     for (node, incarnation) in before.incarnations() {
-        door.remember(node, incarnation, Boot::new(0));
+        door.restore_incarnation(node, incarnation, Boot::new(0));
     }
     // Also if the configuration changes in the meantime.
-    door.update(config(7, 1, &[1, 2, 3]));
+    door.set_config(config(7, 1, &[1, 2, 3]));
     let emptied = changed(|hello| hello.incarnation = Incarnation::new(9));
     let refused = door.admit(&emptied);
     assert!(

@@ -28,7 +28,7 @@ pub(super) struct Worker {
 }
 
 impl Worker {
-    fn of(claim: &Acquire) -> Self {
+    fn from_claim(claim: &Acquire) -> Self {
         let pairs = claim.parts.first().key.pairs();
         let has = |text: String| pairs.iter().any(|it| it.1 == Value::String(text.clone()));
         let is_selected = |text: &&str| has(Selector::parse(text).expect("valid").to_string());
@@ -74,7 +74,7 @@ impl Claim {
         let came = now + u64::from(9 - claim.priority) * PRIORITY_STEP;
         Self {
             wish: match claim.parts.is_for_item() {
-                true => ClaimTarget::Item(Worker::of(claim)),
+                true => ClaimTarget::Item(Worker::from_claim(claim)),
                 false => ClaimTarget::Locks(locks, limited),
             },
             turn: (came, ticket.unwrap_or(TicketId::new(u64::MAX))),
@@ -92,7 +92,7 @@ impl Claim {
         self.offer.as_ref()
     }
 
-    pub(super) fn be_offered(&mut self, share: Allocation) {
+    pub(super) fn set_offer(&mut self, share: Allocation) {
         self.offer = Some(share);
     }
 
@@ -121,7 +121,7 @@ impl Ledger {
         needs.filter(|need| is_meant(need)).map(|need| need.n).sum()
     }
 
-    pub(super) fn has_room(&self, need: &Need) -> bool {
+    pub(super) fn has_capacity(&self, need: &Need) -> bool {
         self.used(|other| other.resource == need.resource) + need.n <= need.max
     }
 
@@ -139,24 +139,25 @@ impl Ledger {
     }
 
     /// The resources of which too little is left for a claim that is no worker.
-    pub(super) fn lacks(&self, claim: &Claim) -> Vec<Resource> {
+    pub(super) fn lacking_resources(&self, claim: &Claim) -> Vec<Resource> {
         let needs = self.needs(claim, None).into_iter();
-        let lacking = needs.filter(|need| !self.has_room(need));
+        let lacking = needs.filter(|need| !self.has_capacity(need));
         lacking.map(|need| need.resource).collect()
     }
 
     /// The waiting claims that go before this one.
-    pub(super) fn before<'a>(&'a self, claim: &'a Claim) -> impl Iterator<Item = &'a Claim> {
+    pub(super) fn claims_ahead<'a>(&'a self, claim: &'a Claim) -> impl Iterator<Item = &'a Claim> {
         let all = self.waiting.iter();
         all.filter(|other| other.is_present() && other.turn < claim.turn)
     }
 
     /// Whether a claim has a reason to wait: too little is left of a resource for it, or for an earlier
     /// claim. An earlier claim that only lacks other resources is no reason.
-    pub(super) fn is_stopped(&self, claim: &Claim, channel: Option<&Key>) -> bool {
+    pub(super) fn is_blocked(&self, claim: &Claim, channel: Option<&Key>) -> bool {
         self.needs(claim, channel).iter().any(|need| {
-            let mut before = self.before(claim);
-            !self.has_room(need) || before.any(|it| self.lacks(it).contains(&need.resource))
+            let mut before = self.claims_ahead(claim);
+            !self.has_capacity(need)
+                || before.any(|it| self.lacking_resources(it).contains(&need.resource))
         })
     }
 
@@ -167,9 +168,9 @@ impl Ledger {
     /// Whether a claim could be served. `ready` are the next items of the channels.
     pub(super) fn is_servable(&self, claim: &Claim, ready: &[ItemView]) -> bool {
         let ClaimTarget::Item(worker) = &claim.wish else {
-            return !self.is_stopped(claim, None);
+            return !self.is_blocked(claim, None);
         };
         let mut channels = ready.iter().map(|item| &item.channel);
-        channels.any(|key| self.accepts(worker, key) && !self.is_stopped(claim, Some(key)))
+        channels.any(|key| self.accepts(worker, key) && !self.is_blocked(claim, Some(key)))
     }
 }

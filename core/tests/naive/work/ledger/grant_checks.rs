@@ -2,7 +2,7 @@
 
 use super::claims::{Claim, ClaimTarget, Worker};
 use super::{Allocation, Ledger, LiveGrant};
-use crate::invariants::{Checked, Violation, hold};
+use crate::invariants::{Checked, Violation, ensure};
 use crate::work::clients::PAIRS;
 use crate::work::limits::Need;
 use crate::work::{Pace, ZONE};
@@ -15,18 +15,18 @@ use tenure_core::query::{self, ChannelOrder, ItemView};
 
 impl Ledger {
     /// Follows the answer to a claim.
-    pub(super) fn hear_claim(&mut self, command: &Command, answer: &Answer) -> Checked {
+    pub(super) fn on_claim_answered(&mut self, command: &Command, answer: &Answer) -> Checked {
         let Operation::Acquire(asked) = &command.operation else {
             return Ok(());
         };
         let new = Claim::new(asked, self.now, None);
         match answer {
-            Answer::Granted(grant) if !grant.replayed => self.hear_grant(&new, grant),
+            Answer::Granted(grant) if !grant.replayed => self.on_grant(&new, grant),
             Answer::Queued { ticket, .. }
                 if self.waiting.iter().all(|it| it.ticket() != *ticket) =>
             {
                 let mut claim = Claim::new(asked, self.now, Some(*ticket));
-                claim.lacked = self.lacks(&claim);
+                claim.lacked = self.lacking_resources(&claim);
                 self.waiting.push(claim);
                 Ok(())
             }
@@ -37,7 +37,7 @@ impl Ledger {
                     0 => !self.is_servable(&new, &self.items.ready()),
                     _ => self.is_too_large(&new),
                 };
-                hold(is_right, "a refusal has a reason", || format!("{new:?}"))?;
+                ensure(is_right, "a refusal has a reason", || format!("{new:?}"))?;
                 self.check_limit_named(&new, answer)
             }
             _ => Ok(()),
@@ -58,57 +58,59 @@ impl Ledger {
         };
         let is_its_own = self.needs(claim, None).iter().any(is_named);
         let promise = "a refusal names a limit of the claim, with its use";
-        hold(is_its_own, promise, || format!("{limit:?}"))
+        ensure(is_its_own, promise, || format!("{limit:?}"))
     }
 
     /// Removes a claim from the waiting ones.
-    pub(super) fn leave(&mut self, ticket: TicketId) -> Result<Claim, Violation> {
+    pub(super) fn remove_claim(&mut self, ticket: TicketId) -> Result<Claim, Violation> {
         let found = self.waiting.iter().position(|it| it.ticket() == ticket);
         let at = found.ok_or_else(|| Violation("a wait ends once", ticket.to_string()))?;
         Ok(self.waiting.remove(at))
     }
 
-    pub(super) fn hear_end(&mut self, ticket: TicketId, answer: &Answer) -> Checked {
-        let claim = self.leave(ticket)?;
+    pub(super) fn on_ticket_ended(&mut self, ticket: TicketId, answer: &Answer) -> Checked {
+        let claim = self.remove_claim(ticket)?;
         match (answer, &claim.wish) {
             (Answer::Granted(grant), wish) => {
                 match wish {
-                    ClaimTarget::Item(_) => self.meet("a waiting worker gets an item"),
-                    ClaimTarget::Locks(_, Some(_)) => self.meet("a waiting claim gets permits"),
+                    ClaimTarget::Item(_) => self.count_coverage("a waiting worker gets an item"),
+                    ClaimTarget::Locks(_, Some(_)) => {
+                        self.count_coverage("a waiting claim gets permits")
+                    }
                     ClaimTarget::Locks(_, None) => {}
                 }
-                self.hear_grant(&claim, grant)
+                self.on_grant(&claim, grant)
             }
             (Answer::Refused(Refusal::Limited { .. }), _) => {
                 let promise = "a limit ends a wait only if the claim can never fit";
-                hold(self.is_too_large(&claim), promise, || format!("{claim:?}"))
+                ensure(self.is_too_large(&claim), promise, || format!("{claim:?}"))
             }
             _ => Ok(()),
         }
     }
 
     /// Follows an offer. `later` are the events after it, and `machine` has applied the entry.
-    pub(super) fn hear_offer(
+    pub(super) fn on_offer(
         &mut self,
         ticket: TicketId,
         later: &[Event],
         machine: &Machine,
     ) -> Checked {
-        let mut claim = self.leave(ticket)?;
+        let mut claim = self.remove_claim(ticket)?;
         let channel = match &claim.wish {
             ClaimTarget::Item(worker) => offered_channel((ticket, worker), later, machine),
             ClaimTarget::Locks(..) => None,
         };
         if channel.is_some() {
-            self.meet("an item is offered");
+            self.count_coverage("an item is offered");
         }
         let share = self.serve(&claim, channel)?;
-        claim.be_offered(share);
+        claim.set_offer(share);
         self.waiting.push(claim);
         Ok(())
     }
 
-    fn hear_grant(&mut self, claim: &Claim, grant: &Grant) -> Checked {
+    fn on_grant(&mut self, claim: &Claim, grant: &Grant) -> Checked {
         let channel = matches!(claim.wish, ClaimTarget::Item(_)).then(|| grant.key().clone());
         let share = match claim.offer() {
             Some(offer) => offer.clone(),
@@ -116,7 +118,7 @@ impl Ledger {
         };
         if let Some(channel) = share.channel.as_ref().filter(|_| self.pace == Pace::Calm) {
             let is_ready = self.items.take(channel, grant.fence, &grant.holder);
-            hold(is_ready, "a worker gets an item", || format!("{grant:?}"))?;
+            ensure(is_ready, "a worker gets an item", || format!("{grant:?}"))?;
         }
         self.held.push(LiveGrant {
             fence: grant.fence,
@@ -131,20 +133,20 @@ impl Ledger {
     /// Checks that a claim may be offered or granted its locks, and returns them.
     fn serve(&mut self, claim: &Claim, channel: Option<Key>) -> Result<Allocation, Violation> {
         let needs = self.needs(claim, channel.as_ref());
-        let full = needs.iter().find(|need| !self.has_room(need));
+        let full = needs.iter().find(|need| !self.has_capacity(need));
         let promise = "no limit is exceeded, and no lock or channel has two holders";
-        hold(full.is_none(), promise, || format!("{full:?}"))?;
+        ensure(full.is_none(), promise, || format!("{full:?}"))?;
         let is_alike = |other: &&Claim| self.is_in_order && other.wish == claim.wish;
-        let passed = self.before(claim).find(is_alike);
+        let passed = self.claims_ahead(claim).find(is_alike);
         let promise = "equal claims are served in turn";
-        hold(passed.is_none(), promise, || format!("{passed:?}"))?;
+        ensure(passed.is_none(), promise, || format!("{passed:?}"))?;
         let mut limits = needs.iter().filter_map(Need::limit);
         if limits.any(|name| name.contains('/')) {
-            self.meet("an override counts");
+            self.count_coverage("an override counts");
         }
         if let (ClaimTarget::Item(worker), Some(channel)) = (&claim.wish, &channel) {
             let promise = "a worker gets a channel that it accepts";
-            hold(self.accepts(worker, channel), promise, || {
+            ensure(self.accepts(worker, channel), promise, || {
                 channel.to_string()
             })?;
             match self.is_in_order {
@@ -158,9 +160,11 @@ impl Ledger {
     /// Checks the order among channels.
     fn check_choice(&mut self, (claim, worker): (&Claim, &Worker), chosen: &Key) -> Checked {
         // An earlier claim may be about to take a counter that has room.
-        let wanted = self.before(claim).flat_map(|other| self.needs(other, None));
+        let wanted = self
+            .claims_ahead(claim)
+            .flat_map(|other| self.needs(other, None));
         let wanted: Vec<_> = wanted.map(|need| need.resource).collect();
-        let is_free = |need: &Need| self.has_room(need) && !wanted.contains(&need.resource);
+        let is_free = |need: &Need| self.has_capacity(need) && !wanted.contains(&need.resource);
         let is_open = |key: &Key| self.needs(claim, Some(key)).iter().all(is_free);
         let mut open = self.items.ready();
         open.retain(|ItemView { channel, .. }| {
@@ -171,7 +175,7 @@ impl Ledger {
         }
         let open: Vec<Key> = open.into_iter().map(|item| item.channel).collect();
         if open.len() > 1 {
-            self.meet(&format!("chosen among several: {}", worker.order.name()));
+            self.count_coverage(&format!("chosen among several: {}", worker.order.name()));
         }
         let is_right = match worker.order {
             ChannelOrder::Oldest | ChannelOrder::Priority => open.first() == Some(chosen),
@@ -179,7 +183,7 @@ impl Ledger {
             ChannelOrder::RoundRobin => self.is_fair_turn(worker, chosen, &open),
         };
         let shown = || format!("{worker:?} gets {chosen} of {open:?}");
-        hold(is_right, "a worker gets the next channel", shown)
+        ensure(is_right, "a worker gets the next channel", shown)
     }
 
     /// Whether a round robin returns to a channel only after all that it could have taken meanwhile.

@@ -1,6 +1,6 @@
 //! Accounts for every item that was pushed, by answers and lists alone.
 
-use crate::invariants::{Checked, hold};
+use crate::invariants::{Checked, ensure};
 use crate::work::MS;
 use crate::work::items::FAILED_KEPT_MS;
 use bytes::Bytes;
@@ -26,7 +26,12 @@ pub(super) struct Accounts(Vec<Account>);
 
 impl Accounts {
     /// Follows a push or a drop.
-    pub(super) fn hear(&mut self, operation: &Operation, answer: &Answer, now: u64) -> Checked {
+    pub(super) fn on_answer(
+        &mut self,
+        operation: &Operation,
+        answer: &Answer,
+        now: u64,
+    ) -> Checked {
         if let Answer::ItemDropped { item } = answer {
             return self.close(*item, None);
         }
@@ -43,7 +48,7 @@ impl Accounts {
             return Ok(());
         };
         if *replaced {
-            hold(*replace, "a push replaces on request", || item.to_string())?;
+            ensure(*replace, "a push replaces on request", || item.to_string())?;
             self.close(*item, Some(channel))?;
         } else if *replace {
             // The new item succeeds the one that a worker has.
@@ -60,9 +65,9 @@ impl Accounts {
     }
 
     /// Follows the report of the worker that holds this channel.
-    pub(super) fn report(&mut self, channel: Option<&Key>, answer: &Answer) -> Checked {
+    pub(super) fn on_worker_report(&mut self, channel: Option<&Key>, answer: &Answer) -> Checked {
         let promise = "only a worker reports on an item";
-        hold(channel.is_some(), promise, || format!("{answer:?}"))?;
+        ensure(channel.is_some(), promise, || format!("{answer:?}"))?;
         match answer {
             Answer::Completed { item } => self.close(*item, channel),
             _ => Ok(()),
@@ -73,7 +78,7 @@ impl Accounts {
         let is_meant = |it: &Account| it.id == id && channel.is_none_or(|key| *key == it.channel);
         let found = self.0.iter().position(is_meant);
         let closed = found.map(|at| self.0.remove(at));
-        hold(closed.is_some(), "an item ends once", || id.to_string())
+        ensure(closed.is_some(), "an item ends once", || id.to_string())
     }
 
     pub(super) fn check(&mut self, items: &[ItemView], now: u64) -> Checked {
@@ -85,7 +90,7 @@ impl Accounts {
         };
         self.0.retain(|it| is_listed(it) || it.kept_until > now);
         let agree = self.0.iter().all(is_listed) && self.0.len() == items.len();
-        hold(agree, "every item is accounted for", || {
+        ensure(agree, "every item is accounted for", || {
             format!("{:#?} are listed as {items:#?}", self.0)
         })
     }

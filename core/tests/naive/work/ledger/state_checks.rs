@@ -2,8 +2,8 @@
 
 use super::Ledger;
 use super::claims::ClaimTarget;
-use crate::invariants::{Checked, hold};
-use crate::run::same;
+use crate::invariants::{Checked, ensure};
+use crate::run::check_same;
 use crate::work::limits::Need;
 use crate::work::{Pace, ZONE, is_settled};
 use tenure_core::config::PermittedLocks;
@@ -13,11 +13,11 @@ use tenure_core::query::{self, ItemState, ItemView, LimitQuery};
 impl Ledger {
     pub(super) fn check_state(&mut self, machine: &Machine, items: &[ItemView]) -> Checked {
         self.accounts.check(items, self.now)?;
-        for case in self.items.take_met() {
-            self.meet(case);
+        for case in self.items.take_coverage() {
+            self.count_coverage(case);
         }
         if self.pace == Pace::Calm {
-            same(
+            check_same(
                 "the model has the same items",
                 &self.items.listed(),
                 &items.to_vec(),
@@ -27,7 +27,7 @@ impl Ledger {
         self.overdue
             .retain(|((_, last), _)| items.iter().any(|it| it.channel.queue() == last.queue()));
         if !is_settled(machine) {
-            self.meet("work is left");
+            self.count_coverage("work is left");
             return Ok(());
         }
         self.check_use(machine)?;
@@ -40,20 +40,20 @@ impl Ledger {
         });
         let mut present = self.waiting.iter().filter(|claim| claim.is_present());
         let idle = present.find(|claim| self.is_servable(claim, &ready));
-        hold(
+        ensure(
             idle.is_none(),
             "no claim or worker waits without a reason",
             || format!("{idle:?} beside {:#?}", self.held),
         )?;
         for case in self.reasons_to_wait(&ready) {
-            self.meet(case);
+            self.count_coverage(case);
         }
         Ok(())
     }
 
     /// Checks that the limits count the permits of the grants and offers, and no others.
     fn check_use(&self, machine: &Machine) -> Checked {
-        let page = query::limits(machine, ZONE, &LimitQuery::default(), &PermittedLocks::ALL);
+        let page = query::limit_page(machine, ZONE, &LimitQuery::default(), &PermittedLocks::ALL);
         let rows = page.expect("a list").rows;
         let shown = rows.iter().map(|row| (&*row.name, row.max, row.used));
         let mut shown: Vec<_> = shown.collect();
@@ -61,7 +61,7 @@ impl Ledger {
         let used = |name| u64::from(self.used(|need| need.limit() == Some(name)));
         let known = self.rules.listed().into_iter();
         let known: Vec<_> = known.map(|(name, max)| (name, max, used(name))).collect();
-        same("no permit is lost", &known, &shown)
+        check_same("no permit is lost", &known, &shown)
     }
 
     /// Checks that each worker has one item of its channel, and that each taken item has a worker.
@@ -71,7 +71,7 @@ impl Ledger {
         let taken = items.iter().filter(|item| item.state == ItemState::Taken);
         let mut shown: Vec<_> = taken.map(|item| (item.fence, &item.channel)).collect();
         shown.sort_by_key(|(fence, _)| *fence);
-        same("a worker has one item", &known.collect(), &shown)
+        check_same("a worker has one item", &known.collect(), &shown)
     }
 
     /// The situations in which claims wait.
@@ -79,7 +79,7 @@ impl Ledger {
         let mut cases = Vec::new();
         let is_over = |need: &Need| self.used(|it| it.resource == need.resource) > need.max;
         for claim in self.waiting.iter().filter(|claim| claim.is_present()) {
-            let lacks = self.lacks(claim);
+            let lacks = self.lacking_resources(claim);
             let has_moved = lacks.iter().all(|it| !claim.lacked.contains(it));
             if has_moved && !lacks.is_empty() && !claim.lacked.is_empty() {
                 cases.push("a claim waits for another lock than at first");
@@ -90,7 +90,7 @@ impl Ledger {
             let channels = ready.iter().map(|item| &item.channel);
             for channel in channels.filter(|channel| worker.selects(channel)) {
                 let mut lost = self.held.iter().filter(|it| it.free_from > Some(self.now));
-                let is_full = |need: &Need| need.limit().is_some() && !self.has_room(need);
+                let is_full = |need: &Need| need.limit().is_some() && !self.has_capacity(need);
                 if !self.accepts(worker, channel) {
                     cases.push("a channel is stopped by a taint");
                 } else if lost.any(|held| held.share.channel.as_ref() == Some(channel)) {

@@ -1,7 +1,7 @@
 //! Checks the `tenure` commands that messages and comments quote.
 
-use crate::commands::parser::leading_options::command_first;
-use crate::commands::parser::parser;
+use crate::commands::parser::build_parser;
+use crate::commands::parser::leading_options::move_command_first;
 use clap::error::ErrorKind;
 use std::fs;
 use std::path::Path;
@@ -41,8 +41,10 @@ fn quoted_commands_name_only_subcommands_and_options_that_exist() {
         let words = command.split_whitespace().take_while(|word| *word != "|");
         let words = words.filter(|word| !["\\", "///", "//!", "//"].contains(word));
         let words = words.map(|word| if word.starts_with('{') { "1" } else { word });
-        let words = command_first(words.map(Into::into));
-        let parsed = parser().no_binary_name(true).try_get_matches_from(words);
+        let words = move_command_first(words.map(Into::into));
+        let parsed = build_parser()
+            .no_binary_name(true)
+            .try_get_matches_from(words);
         parsed.is_err_and(|error| {
             matches!(
                 error.kind(),

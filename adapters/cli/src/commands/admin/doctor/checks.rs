@@ -3,7 +3,7 @@
 use super::collect::{ReportedConfig, ReportedLock, ReportedUser};
 use super::{Check, Severity};
 use crate::connect::cluster_status::{ClusterState, ReportedStatus};
-use crate::output::print::joined;
+use crate::output::print::join_with;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -30,31 +30,36 @@ pub(super) struct ClusterFindings {
     pub(super) moved: Vec<(u64, String, String)>,
 }
 
-pub(super) fn judge(found: &ClusterFindings) -> Vec<Check> {
-    let parts = [servers::judge, quorum::judge, cluster::judge, disks::judge];
-    parts.iter().flat_map(|judge| judge(found)).collect()
+pub(super) fn run_checks(found: &ClusterFindings) -> Vec<Check> {
+    let parts = [
+        servers::run_checks,
+        quorum::run_checks,
+        cluster::run_checks,
+        disks::run_checks,
+    ];
+    parts.iter().flat_map(|check| check(found)).collect()
 }
 
 /// Groups the servers by a value that they report.
-fn alike<T: Ord>(
+fn group_servers_by<T: Ord>(
     servers: &ClusterState,
     of: impl Fn(&ReportedStatus) -> T,
 ) -> BTreeMap<T, Vec<String>> {
     let mut said = BTreeMap::<T, Vec<String>>::new();
-    for (id, status) in servers.up() {
+    for (id, status) in servers.up_servers() {
         said.entry(of(status)).or_default().push(id.to_string());
     }
     said
 }
 
 /// The values and the servers that report them, in one line.
-fn values_by_server<T: Ord>(
+fn format_server_groups<T: Ord>(
     said: &BTreeMap<T, Vec<String>>,
     name: impl Fn(&T) -> String,
 ) -> String {
     let all = said.iter();
     let all = all.map(|(what, ids)| format!("{}: server {}", name(what), ids.join(", ")));
-    joined(all, "; ")
+    join_with(all, "; ")
 }
 
 #[cfg(test)]

@@ -1,7 +1,7 @@
 //! Collects the state of a running cluster.
 
 use super::Check;
-use super::checks::{ClusterFindings, QUORUM_ONLY, judge};
+use super::checks::{ClusterFindings, QUORUM_ONLY, run_checks};
 use crate::args::{DEFAULT_ENDPOINTS, ServiceArgs};
 use crate::connect::cluster_status::ClusterState;
 use crate::connect::credentials;
@@ -18,10 +18,10 @@ use tenure_core::base::ids::ClusterId;
 use tenure_core::base::values::Address;
 use tenure_rt::clock;
 use tenure_rt::net::resolve_all;
-use tenure_server::client::text_at;
+use tenure_server::client::fetch_text;
 
 /// How long a query for the configuration or the locks may take.
-const PATIENCE: Duration = Duration::from_secs(2);
+const TIMEOUT: Duration = Duration::from_secs(2);
 /// The query for the locks with the longest queues.
 const MOST_WAIT: &str = "locks?sort=waiting%28%29&limit=20";
 
@@ -103,39 +103,46 @@ pub(super) struct ReportedApiKey {
     pub(super) ends_soon: bool,
 }
 
-pub(super) async fn checks(service: &ServiceArgs) -> Vec<Check> {
-    let answers = probe::ask_each(&service.endpoints()).await;
+pub(super) async fn check_cluster(service: &ServiceArgs) -> Vec<Check> {
+    let answers = probe::probe_all(&service.endpoints()).await;
     // The first answer decides which cluster is checked.
     let first = answers
         .iter()
         .find_map(|one| Some((one.answer.as_ref().ok()?, one)));
     let Some((known, one)) = first else {
-        return answers.iter().filter_map(silent).collect();
+        return answers.iter().filter_map(check_silent_endpoint).collect();
     };
-    let (cluster, balancer) = (one.cluster, http::of_balancer(service, one));
-    let found = match ask(service, cluster, &http::own_addresses(known), &balancer).await {
+    let (cluster, balancer) = (one.cluster, http::balancer_addresses(service, one));
+    let found = match collect_findings(
+        service,
+        cluster,
+        &http::configured_addresses(known),
+        &balancer,
+    )
+    .await
+    {
         Ok(found) => found,
-        Err(exit) => return vec![unchecked(exit)],
+        Err(exit) => return vec![no_state_error(exit)],
     };
-    let remove = how_to_remove(service, &one.endpoint);
-    let mut problems = other_clusters((cluster, known), &answers, &remove);
-    problems.extend(unreachable(service, &answers, known, &found.servers, &remove).await);
-    problems.extend(without_keys(&found.servers).await);
+    let remove = endpoint_removal_advice(service, &one.endpoint);
+    let mut problems = check_cluster_ids((cluster, known), &answers, &remove);
+    problems.extend(check_unreachable(service, &answers, known, &found.servers, &remove).await);
+    problems.extend(check_keyless_servers(&found.servers).await);
     let answer = Check::good(GROUP, "the servers answer at the configured endpoints");
-    [judge(&found), answer.unless(problems)].concat()
+    [run_checks(&found), answer.unless_problems(problems)].concat()
 }
 
 /// How to get rid of a wrong endpoint. That depends on where it comes from. `working` is an endpoint
 /// that answers.
-fn how_to_remove(service: &ServiceArgs, working: &str) -> String {
+fn endpoint_removal_advice(service: &ServiceArgs, working: &str) -> String {
     let endpoints = service.endpoints();
     let is_given = endpoints != credentials::endpoints(&[]);
-    let is_saved = matches!(SavedLogin::saved(), Ok(Some(login)) if login.endpoints == endpoints);
+    let is_saved = matches!(SavedLogin::load(), Ok(Some(login)) if login.endpoints == endpoints);
     if !is_given && credentials::is_root() {
         "this address comes from the server that --root names: name a member that runs".to_owned()
     } else if !is_given && is_saved {
         format!("the saved login has outdated addresses: run `tenure login {working}`")
-    } else if !is_given && endpoints == probe::urls() {
+    } else if !is_given && endpoints == probe::urls_from_env() {
         "remove it from TENURE_URLS".to_owned()
     } else {
         "remove it from --endpoints (TENURE_ENDPOINTS)".to_owned()
@@ -143,7 +150,7 @@ fn how_to_remove(service: &ServiceArgs, working: &str) -> String {
 }
 
 /// The result if no server has reported the state of the cluster.
-fn unchecked(exit: Exit) -> Check {
+fn no_state_error(exit: Exit) -> Check {
     let (what, fix) = match exit.code {
         Code::NoService => (
             "no server answers over HTTP",
@@ -154,11 +161,13 @@ fn unchecked(exit: Exit) -> Check {
             "run this command with --root, or as a user with the permission `read *` in all zones",
         ),
     };
-    Check::wrong("servers", what).cause(exit.message).fix(fix)
+    Check::error("servers", what)
+        .with_cause(exit.message)
+        .with_fix(fix)
 }
 
 /// The servers on loopback that require no key, if another one there does.
-async fn without_keys(servers: &ClusterState) -> Vec<Check> {
+async fn check_keyless_servers(servers: &ClusterState) -> Vec<Check> {
     let (mut open, mut does_any_require) = (Vec::new(), false);
     let is_loopback = |http: &str| Address::parse(http).is_ok_and(|at| at.is_loopback());
     for server in servers
@@ -168,21 +177,26 @@ async fn without_keys(servers: &ClusterState) -> Vec<Check> {
     {
         // Only servers with TLS have a certificate.
         let ask = HttpRequest::get("/ca.crt");
-        match clock::timeout(PATIENCE, text_at(credentials::dialer(), &server.http, &ask)).await {
+        match clock::timeout(
+            TIMEOUT,
+            fetch_text(credentials::dialer(), &server.http, &ask),
+        )
+        .await
+        {
             Some(Ok((200, _))) => does_any_require = true,
             Some(Ok((404, _))) => open.push(server.id),
             _ => {}
         }
     }
     let check = |id: u64| {
-        Check::wrong(
+        Check::error(
             GROUP,
             format!("server {id} serves clients without an API key"),
         )
-        .cause(
+        .with_cause(
             "other servers on loopback require keys, and this one was started without that setting",
         )
-        .fix("restart it with --require-keys, or with `require_keys = true` in its file")
+        .with_fix("restart it with --require-keys, or with `require_keys = true` in its file")
     };
     open.into_iter()
         .filter(|_| does_any_require)
@@ -191,14 +205,14 @@ async fn without_keys(servers: &ClusterState) -> Vec<Check> {
 }
 
 /// The endpoints, and the data directory of `--root`, that belong to another cluster than `checked`.
-fn other_clusters(
+fn check_cluster_ids(
     (checked, known): (Option<ClusterId>, &Servers),
     answers: &[EndpointAnswer],
     remove: &str,
 ) -> Vec<Check> {
     let conflict = |what: &str, cluster: Option<ClusterId>, fix: &str| {
         let (checked, other) = checked.zip(cluster).filter(|(one, other)| one != other)?;
-        let check = Check::wrong(GROUP, format!("{what} belongs to another cluster"));
+        let check = Check::error(GROUP, format!("{what} belongs to another cluster"));
         let (new, old) = match other.succeeds(checked) {
             true => (other, checked),
             false => (checked, other),
@@ -206,9 +220,9 @@ fn other_clusters(
         let ids = format!("its cluster is {other}, and the one checked here is {checked}");
         Some(match new.succeeds(old) {
             true => check
-                .cause(format!("{ids}; {new} was restored from a backup of {old}, and both may grant the same lock"))
-                .fix(format!("stop all servers of cluster {old}, and empty their data directories")),
-            false => check.cause(ids).fix(fix),
+                .with_cause(format!("{ids}; {new} was restored from a backup of {old}, and both may grant the same lock"))
+                .with_fix(format!("stop all servers of cluster {old}, and empty their data directories")),
+            false => check.with_cause(ids).with_fix(fix),
         })
     };
     let remove = &format!("{remove}. Its locks are independent of those in this cluster");
@@ -218,7 +232,7 @@ fn other_clusters(
         let mut listed = one.answer.as_ref().ok()?.servers.iter();
         let what = format!("{} belongs to another cluster", one.endpoint);
         let why = "it lists other members than the servers checked here";
-        let check = Check::wrong(GROUP, what).cause(why).fix(remove);
+        let check = Check::error(GROUP, what).with_cause(why).with_fix(remove);
         (!listed.any(|server| is_known(&server.http))).then_some(check)
     };
     let endpoints = answers.iter();
@@ -233,16 +247,16 @@ fn other_clusters(
 }
 
 /// The result for an endpoint without an answer, if no other endpoint answers either.
-fn silent(one: &EndpointAnswer) -> Option<Check> {
+fn check_silent_endpoint(one: &EndpointAnswer) -> Option<Check> {
     let error = one.answer.as_ref().err()?;
     Some(
-        Check::wrong(GROUP, format!("no server answers at {}", one.endpoint))
-            .cause(error)
-            .fix("start it, or set --endpoints (TENURE_ENDPOINTS) to the address of a server"),
+        Check::error(GROUP, format!("no server answers at {}", one.endpoint))
+            .with_cause(error)
+            .with_fix("start it, or set --endpoints (TENURE_ENDPOINTS) to the address of a server"),
     )
 }
 
-async fn ask(
+async fn collect_findings(
     service: &ServiceArgs,
     cluster: Option<ClusterId>,
     own: &[String],
@@ -251,11 +265,11 @@ async fn ask(
     // Behind a balancer, the servers' own addresses may be unreachable.
     let mut addresses = [own, balancer].concat();
     if !balancer.is_empty() {
-        let until = clock::now().plus(2 * PATIENCE);
-        addresses = http::responsive_first(credentials::dialer(), &addresses, until).await;
+        let until = clock::now().plus(2 * TIMEOUT);
+        addresses = http::sort_responsive_first(credentials::dialer(), &addresses, until).await;
     }
     let before = clock::now();
-    let servers = ClusterState::ask_in(cluster, &addresses).await?;
+    let servers = ClusterState::fetch_for_cluster(cluster, &addresses).await?;
     let took = clock::now().since(before);
     addresses.retain(|http| {
         let mut there = servers.servers.iter().filter(|it| it.http == *http);
@@ -265,9 +279,9 @@ async fn ask(
     // could show.
     let [config, locks, users] = match servers.leader() {
         Some(_) => [
-            first_answer(&addresses, "/v1/config").await,
-            first_answer(&addresses, &http::in_zone(service, MOST_WAIT)).await,
-            first_answer(&addresses, "/v1/users").await,
+            fetch_first_answer(&addresses, "/v1/config").await,
+            fetch_first_answer(&addresses, &http::zone_path(service, MOST_WAIT)).await,
+            fetch_first_answer(&addresses, "/v1/users").await,
         ],
         None => [Value::Null, Value::Null, Value::Null],
     };
@@ -275,7 +289,7 @@ async fn ask(
     let locks = serde_json::from_value(locks["locks"].clone()).unwrap_or_default();
     let users = serde_json::from_value(users["users"].clone()).unwrap_or_default();
     Ok(ClusterFindings {
-        moved: moved(&servers, &config).await,
+        moved: find_moved_servers(&servers, &config).await,
         servers,
         took,
         config,
@@ -285,22 +299,25 @@ async fn ask(
 }
 
 /// The first answer of a server. Null if none answers.
-async fn first_answer(addresses: &[String], path: &str) -> Value {
-    http::get_at(addresses, PATIENCE, path)
+async fn fetch_first_answer(addresses: &[String], path: &str) -> Value {
+    http::get_at(addresses, TIMEOUT, path)
         .await
         .unwrap_or_default()
 }
 
 /// Servers that listen for their peers at another address than the configuration says.
-async fn moved(servers: &ClusterState, config: &ReportedConfig) -> Vec<(u64, String, String)> {
+async fn find_moved_servers(
+    servers: &ClusterState,
+    config: &ReportedConfig,
+) -> Vec<(u64, String, String)> {
     let mut moved = Vec::new();
     for member in &config.members {
-        let status = servers.up().find(|(id, _)| *id == member.id);
+        let status = servers.up_servers().find(|(id, _)| *id == member.id);
         let own = status.map_or("", |(_, status)| &status.peer);
         if own.is_empty() || own == member.peer {
             continue;
         }
-        let (there, here) = (addresses(&member.peer).await, addresses(own).await);
+        let (there, here) = (resolve_name(&member.peer).await, resolve_name(own).await);
         if !there.iter().any(|address| here.contains(address)) {
             moved.push((member.id, member.peer.clone(), own.to_owned()));
         }
@@ -309,7 +326,7 @@ async fn moved(servers: &ClusterState, config: &ReportedConfig) -> Vec<(u64, Str
 }
 
 /// The endpoints without an answer, unless the check of their server has reported that.
-async fn unreachable(
+async fn check_unreachable(
     service: &ServiceArgs,
     answers: &[EndpointAnswer],
     known: &Servers,
@@ -318,27 +335,27 @@ async fn unreachable(
 ) -> Vec<Check> {
     let mut members = Vec::new();
     for member in &known.servers {
-        members.push((member, addresses(&member.client).await));
+        members.push((member, resolve_name(&member.client).await));
     }
     let is_default = service.endpoints().join(",") == DEFAULT_ENDPOINTS;
     // Most default endpoints belong to no member.
     let remove = (!is_default).then(|| format!("{remove}. `tenure member ls` lists the members"));
     let mut checks = Vec::new();
     for one in answers.iter().filter(|one| one.answer.is_err()) {
-        let at = addresses(&one.endpoint).await;
+        let at = resolve_name(&one.endpoint).await;
         // A name that does not resolve can only be compared as text.
         let member = members.iter().find(|(member, own)| {
             member.client == one.endpoint || own.iter().any(|own| at.contains(own))
         });
         let member = member.map(|(member, _)| member.node.get());
-        checks.extend(endpoint(one, member, servers, remove.as_deref()));
+        checks.extend(check_endpoint(one, member, servers, remove.as_deref()));
     }
     checks
 }
 
 /// The problem of an endpoint, if any. `member` is the member at this endpoint, and `remove` the
 /// advice for one without a member.
-fn endpoint(
+fn check_endpoint(
     one: &EndpointAnswer,
     member: Option<u64>,
     servers: &ClusterState,
@@ -346,7 +363,7 @@ fn endpoint(
 ) -> Option<Check> {
     let at = &one.endpoint;
     let (what, why, act) = match (&one.answer, member) {
-        (Err(error), Some(id)) if takes_clients(servers, id) => (
+        (Err(error), Some(id)) if is_accepting_clients(servers, id) => (
             format!("server {id} runs, but native clients can't reach it at {at}"),
             error.as_str(),
             "check the firewalls between this machine and that server",
@@ -358,14 +375,14 @@ fn endpoint(
         ),
         (Ok(_) | Err(_), _) => return None,
     };
-    Some(Check::wrong(GROUP, what).cause(why).fix(act))
+    Some(Check::error(GROUP, what).with_cause(why).with_fix(act))
 }
 
-fn takes_clients(servers: &ClusterState, id: u64) -> bool {
+fn is_accepting_clients(servers: &ClusterState, id: u64) -> bool {
     let mut servers = servers.servers.iter();
     servers.any(|server| server.id == id && server.status.is_some() && server.role != QUORUM_ONLY)
 }
 
-async fn addresses(name: &str) -> Vec<SocketAddr> {
+async fn resolve_name(name: &str) -> Vec<SocketAddr> {
     resolve_all(name).await.unwrap_or_default()
 }

@@ -18,48 +18,48 @@ mod data_dir;
 /// The minimum limit for open files and connections. It is enough for a small cluster that grows.
 const FILES_MIN: usize = 2_000;
 
-pub(super) async fn checks(file: &Path) -> Vec<Check> {
+pub(super) async fn run_checks(file: &Path) -> Vec<Check> {
     let name = file.display();
     let settings = match Settings::load(file) {
         Ok(settings) => settings,
         Err(error) => {
-            let check = Check::wrong("file", format!("{name} is invalid"));
+            let check = Check::error("file", format!("{name} is invalid"));
             let fix = "correct it: docs/CONFIGURATION.md explains each setting";
-            return vec![check.cause(error.to_string()).fix(fix)];
+            return vec![check.with_cause(error.to_string()).with_fix(fix)];
         }
     };
     let mut checks = vec![Check::good("file", format!("{name} is valid"))];
-    checks.push(token_key(&settings.token_key, &settings.data));
-    reach_as(file, &settings);
-    checks.extend(other_key(&settings).await);
-    checks.extend(data_dir::checks(&settings.data));
-    checks.extend(addresses(&settings));
-    checks.extend(files(open_file_limit::raise()));
+    checks.push(check_token_key(&settings.token_key, &settings.data));
+    init_server_credentials(file, &settings);
+    checks.extend(check_key_mismatch(&settings).await);
+    checks.extend(data_dir::run_checks(&settings.data));
+    checks.extend(check_listen_addresses(&settings));
+    checks.extend(check_open_file_limit(open_file_limit::raise()));
     // After the first start the data directory says to which cluster the server belongs.
     if let ClusterSource::Join(join) = &settings.origin
         && !settings.data.exists()
     {
-        checks.extend(invitation(join.proof.as_ref()));
-        checks.push(members(&join.addresses).await);
+        checks.extend(check_invitation(join.proof.as_ref()));
+        checks.push(check_members_reachable(&join.addresses).await);
     }
     checks
 }
 
 /// Lets this process connect like that server would, with its token key or its invitation.
-fn reach_as(file: &Path, settings: &Settings) {
+fn init_server_credentials(file: &Path, settings: &Settings) {
     if settings.token_key.path().exists() {
-        if let Err(error) = credentials::begin(Some(file), &[]) {
+        if let Err(error) = credentials::init(Some(file), &[]) {
             tracing::debug!(%error, "the servers are asked without TLS");
         }
     } else if let ClusterSource::Join(join) = &settings.origin
         && let Some(JoinCredential::TokenFile(file)) = &join.proof
-        && let Ok(invitation) = tenure_server::invitation(file)
+        && let Ok(invitation) = tenure_server::read_invitation(file)
     {
-        credentials::begin_invited(&invitation);
+        credentials::init_from_invitation(&invitation);
     }
 }
 
-fn token_key(at: &TokenKey, data: &Path) -> Check {
+fn check_token_key(at: &TokenKey, data: &Path) -> Check {
     let group = "token key";
     let path = match at {
         TokenKey::Own(path) if !path.exists() && !data.join("superblock").exists() => {
@@ -72,16 +72,16 @@ fn token_key(at: &TokenKey, data: &Path) -> Check {
     let key = match token_key::load(&shared) {
         Ok(key) => key,
         Err(error) => {
-            return Check::wrong(group, "there is no valid token key")
-                .cause(error.to_string())
-                .fix(format!("copy it from another member; for a new cluster, create one with `tenure token-key {}`", shell_quote::word(&name)));
+            return Check::error(group, "there is no valid token key")
+                .with_cause(error.to_string())
+                .with_fix(format!("copy it from another member; for a new cluster, create one with `tenure token-key {}`", shell_quote::quote(&name)));
         }
     };
     let is_weak = |key: [u8; 32]| key.iter().all(|byte| *byte == key[0]);
-    if key.each().any(|one| is_weak(one.token_key())) {
-        return Check::wrong(group, format!("{name} does not contain a random key"))
-            .cause("all of its bytes are the same, so the tokens of all locks can be forged")
-            .fix(format!("delete it, create a new one with `tenure token-key {}`, and copy that to all servers", shell_quote::word(&name)));
+    if key.per_key().any(|one| is_weak(one.token_key())) {
+        return Check::error(group, format!("{name} does not contain a random key"))
+            .with_cause("all of its bytes are the same, so the tokens of all locks can be forged")
+            .with_fix(format!("delete it, create a new one with `tenure token-key {}`, and copy that to all servers", shell_quote::quote(&name)));
     }
     let mode = fs::metadata(path).map_or(0, |file| file.permissions().mode() & 0o777);
     // The packages and Kubernetes give the file to root, and let the server's group read it.
@@ -89,29 +89,33 @@ fn token_key(at: &TokenKey, data: &Path) -> Check {
         return Check::good(group, format!("{name} is closed to other users ({mode:o})"));
     }
     let what = format!("other users than its owner may read or write {name} ({mode:o})");
-    Check::wrong(group, what)
-        .cause("a user who reads it can forge the tokens of all locks")
-        .fix(format!(
+    Check::error(group, what)
+        .with_cause("a user who reads it can forge the tokens of all locks")
+        .with_fix(format!(
             "run `chmod g-wx,o= {}`; if another user may have read the key, create a new one for all servers",
-            shell_quote::word(&name)
+            shell_quote::quote(&name)
         ))
 }
 
 /// The result if a running member has another token key. Each would refuse the tokens of the other.
-async fn other_key(settings: &Settings) -> Option<Check> {
+async fn check_key_mismatch(settings: &Settings) -> Option<Check> {
     let own = match &settings.token_key {
         TokenKey::Shared(path) if path.exists() => token_key::load(&settings.token_key).ok()?,
         TokenKey::Shared(_) | TokenKey::Own(_) => return None,
     };
-    let own = token_key::id(&own);
-    for name in others(settings) {
+    let own = token_key::key_id(&own);
+    for name in other_member_addresses(settings) {
         for address in resolve_all(&name).await.unwrap_or_default() {
-            let theirs = token_key::id_at(credentials::dialer(), address, &name).await;
+            let theirs = token_key::fetch_key_id(credentials::dialer(), address, &name).await;
             if theirs.is_some_and(|theirs| theirs != own) {
                 let what = format!("the server at {name} has another token key");
                 let why = "each server would refuse the tokens that the other one issued";
                 let fix = "copy the newer token_key file to the other server";
-                return Some(Check::wrong("token key", what).cause(why).fix(fix));
+                return Some(
+                    Check::error("token key", what)
+                        .with_cause(why)
+                        .with_fix(fix),
+                );
             }
         }
     }
@@ -119,7 +123,7 @@ async fn other_key(settings: &Settings) -> Option<Check> {
 }
 
 /// The HTTP addresses of other members, according to the file.
-fn others(settings: &Settings) -> Vec<String> {
+fn other_member_addresses(settings: &Settings) -> Vec<String> {
     match &settings.origin {
         ClusterSource::Join(join) => join.addresses.clone(),
         ClusterSource::Listed(config) | ClusterSource::Dev(config) => {
@@ -134,7 +138,7 @@ fn others(settings: &Settings) -> Vec<String> {
 }
 
 /// Checks whether the server can listen at its addresses.
-fn addresses(settings: &Settings) -> Vec<Check> {
+fn check_listen_addresses(settings: &Settings) -> Vec<Check> {
     let member = &settings.member;
     let all = [
         ("peers", &member.peer),
@@ -142,16 +146,20 @@ fn addresses(settings: &Settings) -> Vec<Check> {
         ("HTTP", &member.http),
     ];
     let taken = all.iter().filter_map(|(whom, address)| {
-        let error = listen(address, settings.bind).err()?;
+        let error = try_listen(address, settings.bind).err()?;
         let what = format!("the server can't listen for {whom} at {address}");
-        let check = Check::wrong("addresses", what);
-        Some(check.cause(error.to_string()).fix(way_out(&error)))
+        let check = Check::error("addresses", what);
+        Some(
+            check
+                .with_cause(error.to_string())
+                .with_fix(listen_error_advice(&error)),
+        )
     });
-    Check::good("addresses", "all three are free").unless(taken)
+    Check::good("addresses", "all three are free").unless_problems(taken)
 }
 
 /// What to do if the server cannot listen at an address.
-fn way_out(error: &io::Error) -> &'static str {
+fn listen_error_advice(error: &io::Error) -> &'static str {
     match error.kind() {
         ErrorKind::AddrInUse => {
             "stop the program that listens there (ss -ltnp), or set another address in the files of all members; \
@@ -165,7 +173,7 @@ fn way_out(error: &io::Error) -> &'static str {
     }
 }
 
-fn listen(address: &str, bind: Option<IpAddr>) -> io::Result<()> {
+fn try_listen(address: &str, bind: Option<IpAddr>) -> io::Result<()> {
     let port = Address::meant(address).map(|address| address.port());
     if let (Some(ip), Ok(port)) = (bind, port) {
         return TcpListener::bind((ip, port)).map(drop);
@@ -175,39 +183,41 @@ fn listen(address: &str, bind: Option<IpAddr>) -> io::Result<()> {
 }
 
 /// The result if the limit for open files is too low. Each connection needs one.
-fn files(allowed: usize) -> Option<Check> {
+fn check_open_file_limit(allowed: usize) -> Option<Check> {
     (allowed < FILES_MIN).then(|| {
         let what = format!("only {allowed} files and connections may be open at once");
         Check::warning("files", what)
-            .cause("each client needs one, and the server itself needs a few hundred")
-            .fix("raise the limit (systemd: LimitNOFILE=65536, shell: `ulimit -Hn`)")
+            .with_cause("each client needs one, and the server itself needs a few hundred")
+            .with_fix("raise the limit (systemd: LimitNOFILE=65536, shell: `ulimit -Hn`)")
     })
 }
 
 /// The result if the server has no secret for its join.
-fn invitation(proof: Option<&JoinCredential>) -> Option<Check> {
+fn check_invitation(proof: Option<&JoinCredential>) -> Option<Check> {
     let why = match proof {
         Some(JoinCredential::Id(_) | JoinCredential::Invitation(_)) => return None,
-        Some(JoinCredential::TokenFile(file)) => tenure_server::invitation(file).err()?.to_string(),
+        Some(JoinCredential::TokenFile(file)) => {
+            tenure_server::read_invitation(file).err()?.to_string()
+        }
         None => "`token_file` is missing under [join]".to_owned(),
     };
-    let check = Check::wrong("join", "there is no invitation");
+    let check = Check::error("join", "there is no invitation");
     let fix = "run `tenure member invite` at any member, and write what it prints into that file";
-    Some(check.cause(why).fix(fix))
+    Some(check.with_cause(why).with_fix(fix))
 }
 
 /// Checks whether a member answers that can let this server join.
-async fn members(addresses: &[String]) -> Check {
+async fn check_members_reachable(addresses: &[String]) -> Check {
     let mut errors = Vec::new();
     for address in addresses {
-        match http::get_at(std::slice::from_ref(address), probe::PATIENCE, "/healthz").await {
+        match http::get_at(std::slice::from_ref(address), probe::TIMEOUT, "/healthz").await {
             Ok(_) => return Check::good("join", format!("a member answers at {address}")),
             Err(error) => errors.push(error.message),
         }
     }
-    Check::wrong("join", "no member of the cluster to join answers")
-        .cause(errors.join("; "))
-        .fix("start one, or set `addresses` to the members' HTTP addresses")
+    Check::error("join", "no member of the cluster to join answers")
+        .with_cause(errors.join("; "))
+        .with_fix("start one, or set `addresses` to the members' HTTP addresses")
 }
 
 #[cfg(test)]

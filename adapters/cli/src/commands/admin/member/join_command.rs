@@ -1,7 +1,7 @@
 //! The command with which an invited server joins the cluster.
 
 use crate::connect::credentials;
-use crate::output::print::joined;
+use crate::output::print::join_with;
 use tenure_core::base::values::{Address, Invitation};
 use tenure_server::console::shell_quote;
 
@@ -13,7 +13,7 @@ pub(super) struct JoinCommand {
 }
 
 /// The invitation with this secret, if the cluster uses TLS.
-pub(super) fn secure_invitation(secret: &str) -> Option<Invitation> {
+pub(super) fn tls_invitation(secret: &str) -> Option<Invitation> {
     Invitation::parse(secret).filter(|it| credentials::is_authority(it.authority()))
 }
 
@@ -23,7 +23,7 @@ impl JoinCommand {
     pub(super) fn new(secret: &str, addresses: &[&str], location: &str) -> Self {
         const WITH_TLS: &str = "an empty directory for DIR, and its own address for HOST";
         let is_loopback = |at: &&str| Address::parse(at).is_ok_and(|at| at.is_loopback());
-        let (secret, listen, placeholders) = match secure_invitation(secret) {
+        let (secret, listen, placeholders) = match tls_invitation(secret) {
             // On loopback a server without this flag lets every local program do everything.
             Some(it) if addresses.iter().all(is_loopback) => {
                 (it.to_string(), "HOST:7600 --require-keys", WITH_TLS)
@@ -37,11 +37,11 @@ impl JoinCommand {
                  (the file that `token_key` names, or token.key in the directory of --data)",
             ),
         };
-        let at = joined(addresses, ",");
+        let at = join_with(addresses, ",");
         let mut command =
             format!("tenure serve --join {at} --invite {secret} --data DIR --listen {listen}");
         if !location.is_empty() {
-            command += &format!(" --location={}", shell_quote::word(location));
+            command += &format!(" --location={}", shell_quote::quote(location));
         }
         Self {
             command,

@@ -8,28 +8,33 @@ use crate::output::exit::{Code, Exit};
 use std::time::Duration;
 use tenure_rt::{clock, spawn};
 use tenure_server::SILENCE_METRIC;
-use tenure_server::client::text_at;
+use tenure_server::client::fetch_text;
 
 /// A member that has been silent for this long is down. One that runs pings 25 times in this time.
 const SILENCE_MIN: Duration = Duration::from_secs(1);
 /// How long a server may take to send its metrics.
-const PATIENCE: Duration = Duration::from_secs(2);
+const TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Whether a server at one of these HTTP addresses receives the pings of member `id`.
 pub(super) async fn is_connected(id: u64, addresses: &[String]) -> Result<bool, Exit> {
-    let silence = shortest_silence(id, addresses).await?;
+    let silence = time_since_last_ping(id, addresses).await?;
     if silence >= SILENCE_MIN {
         return Ok(false);
     }
     // It may have stopped a moment ago.
     clock::sleep(SILENCE_MIN.saturating_sub(silence)).await;
-    Ok(shortest_silence(id, addresses).await? < SILENCE_MIN)
+    Ok(time_since_last_ping(id, addresses).await? < SILENCE_MIN)
 }
 
 /// The time since any of the servers received a ping of member `id`. Servers of version 0.1 do not
 /// report it, and count as if they had received none.
-async fn shortest_silence(id: u64, addresses: &[String]) -> Result<Duration, Exit> {
-    let asked: Vec<_> = addresses.iter().cloned().map(metrics).map(spawn).collect();
+async fn time_since_last_ping(id: u64, addresses: &[String]) -> Result<Duration, Exit> {
+    let asked: Vec<_> = addresses
+        .iter()
+        .cloned()
+        .map(fetch_metrics)
+        .map(spawn)
+        .collect();
     let series = format!("{SILENCE_METRIC}{{member=\"{id}\"}} ");
     let mut silences = Vec::new();
     for answer in asked {
@@ -47,13 +52,13 @@ async fn shortest_silence(id: u64, addresses: &[String]) -> Result<Duration, Exi
     })
 }
 
-async fn metrics(http: String) -> Option<String> {
+async fn fetch_metrics(http: String) -> Option<String> {
     let api_key = credentials::api_key();
     let ask = HttpRequest {
         api_key: api_key.as_deref(),
         ..HttpRequest::get("/metrics")
     };
-    let answer = clock::timeout(PATIENCE, text_at(credentials::dialer(), &http, &ask)).await;
+    let answer = clock::timeout(TIMEOUT, fetch_text(credentials::dialer(), &http, &ask)).await;
     let (status, text) = answer?.ok()?;
     (status == 200).then_some(text)
 }

@@ -4,85 +4,98 @@ use super::join_command::JoinCommand;
 use super::liveness::is_connected;
 use super::{add, remove};
 use crate::args::ConfigEditArgs;
-use crate::commands::admin::config::{ask, pairs};
+use crate::commands::admin::config::{send_change, split_settings};
 use crate::connect::cluster_status::ClusterState;
 use crate::connect::http;
 use crate::output::exit::{Code, Exit};
-use crate::output::json::text;
-use crate::output::print::{self, list};
+use crate::output::json::str_or_empty;
+use crate::output::print::{self, array_or_empty};
 use serde_json::Value;
 
 pub(super) async fn replace(id: u64, edit: &ConfigEditArgs) -> Result<(), Exit> {
-    let form = pairs(&edit.settings)?;
+    let form = split_settings(&edit.settings)?;
     let listed = http::get(&edit.service, "/v1/members").await?;
-    let members = list(&listed["members"]);
+    let members = array_or_empty(&listed["members"]);
     match form.is_empty() {
-        true => by_invitation(id, members, edit).await,
-        false => by_addresses(id, members, form, edit).await,
+        true => replace_by_invitation(id, members, edit).await,
+        false => replace_by_addresses(id, members, form, edit).await,
     }
 }
 
 /// Adds the server that `form` describes. Server `id` stays a member until that one votes.
-async fn by_addresses<'a>(
+async fn replace_by_addresses<'a>(
     id: u64,
     members: &'a [Value],
     mut form: Vec<(&'a str, &'a str)>,
     edit: &ConfigEditArgs,
 ) -> Result<(), Exit> {
     let path = format!("/v1/members/{id}:replace");
-    let Some(old) = find(members, id) else {
+    let Some(old) = find_member(members, id) else {
         // The cluster recognizes a request that it has carried out before.
         let added = add(&path, form, edit).await;
         return added.map_err(|exit| match exit.message.ends_with("(not-found)") {
-            true => Exit::new(Code::Usage, no_server(id, "`tenure member add`")),
+            true => Exit::new(
+                Code::Usage,
+                no_such_server_message(id, "`tenure member add`"),
+            ),
             false => exit,
         });
     };
-    let location = text(&old["location"]);
-    if field(&form, "location").is_none() && !location.is_empty() {
+    let location = str_or_empty(&old["location"]);
+    if form_field(&form, "location").is_none() && !location.is_empty() {
         form.push(("location", location));
     }
     if let Some(next) = successor(old) {
         let is_same = |new: &Value| {
             let mut names = ["peer", "client", "http", "location"].into_iter();
-            names.all(|name| field(&form, name).unwrap_or_default() == text(&new[name]))
+            names
+                .all(|name| form_field(&form, name).unwrap_or_default() == str_or_empty(&new[name]))
         };
-        if !find(members, next).is_some_and(is_same) {
-            return Err(under_way(id, next));
+        if !find_member(members, next).is_some_and(is_same) {
+            return Err(already_replacing_error(id, next));
         }
     }
     add(&path, form, edit).await
 }
 
 /// Removes server `id`, which must be down, and prints the command that starts its successor.
-async fn by_invitation(id: u64, members: &[Value], edit: &ConfigEditArgs) -> Result<(), Exit> {
+async fn replace_by_invitation(
+    id: u64,
+    members: &[Value],
+    edit: &ConfigEditArgs,
+) -> Result<(), Exit> {
     let service = &edit.service;
-    let old =
-        find(members, id).ok_or_else(|| Exit::refused(no_server(id, "`tenure member invite`")))?;
+    let old = find_member(members, id)
+        .ok_or_else(|| Exit::refused(no_such_server_message(id, "`tenure member invite`")))?;
     let planned = |it: &Value| Some((it["id"].as_u64()?, successor(it)?));
     let mut planned = members.iter().filter_map(planned);
     if let Some((old, next)) = planned.find(|(old, next)| [*old, *next].contains(&id)) {
-        return Err(under_way(old, next));
+        return Err(already_replacing_error(old, next));
     }
-    let addresses = http::addresses(service).await?;
-    let servers = ClusterState::ask(&addresses).await?;
-    check_down((id, text(&old["http"])), &servers, addresses).await?;
+    let addresses = http::discover_addresses(service).await?;
+    let servers = ClusterState::fetch(&addresses).await?;
+    check_down((id, str_or_empty(&old["http"])), &servers, addresses).await?;
     // The invitation comes first, since it needs the greater permission.
-    let role = old["next"]["become"].as_str().unwrap_or(text(&old["role"]));
+    let role = old["next"]["become"]
+        .as_str()
+        .unwrap_or(str_or_empty(&old["role"]));
     let form = vec![("role", role)];
-    let invited = ask("POST", "/v1/members:invite", form, edit.expect, service).await?;
-    let secret = text(&invited["secret"]);
+    let invited = send_change("POST", "/v1/members:invite", form, edit.expect, service).await?;
+    let secret = str_or_empty(&invited["secret"]);
     if let Err(refusal) = remove(id, None, service).await {
         // If this fails too, the invitation expires without ever being shown.
         let form = vec![("secret", secret)];
-        drop(ask("POST", "/v1/members:uninvite", form, None, service).await);
+        drop(send_change("POST", "/v1/members:uninvite", form, None, service).await);
         return Err(refusal);
     }
     let is_up = |member: &&Value| member["id"].as_u64().is_some_and(|id| servers.is_up(id));
-    let stay = members.iter().filter(is_up).map(|it| text(&it["http"]));
-    let location = text(&old["location"]);
+    let stay = members
+        .iter()
+        .filter(is_up)
+        .map(|it| str_or_empty(&it["http"]));
+    let location = str_or_empty(&old["location"]);
     let line = JoinCommand::new(secret, &stay.collect::<Vec<_>>(), location);
-    print::line(line.command)?;
+    print::print_line(line.command)?;
     let in_file = match location.is_empty() {
         true => "",
         false => "; the `location` belongs in the file",
@@ -115,11 +128,11 @@ async fn check_down(
     )))
 }
 
-fn find(members: &[Value], id: u64) -> Option<&Value> {
+fn find_member(members: &[Value], id: u64) -> Option<&Value> {
     members.iter().find(|member| member["id"] == id)
 }
 
-fn field<'a>(form: &[(&str, &'a str)], name: &str) -> Option<&'a str> {
+fn form_field<'a>(form: &[(&str, &'a str)], name: &str) -> Option<&'a str> {
     form.iter().find(|it| it.0 == name).map(|it| it.1)
 }
 
@@ -129,12 +142,12 @@ fn successor(member: &Value) -> Option<u64> {
 }
 
 /// The message for a number that no member has. `command` admits a new server.
-fn no_server(id: u64, command: &str) -> String {
+fn no_such_server_message(id: u64, command: &str) -> String {
     format!("there is no server {id}. If it is already removed, {command} admits a new one")
 }
 
 /// The refusal of a second successor. Both would stay in the cluster.
-fn under_way(old: u64, next: u64) -> Exit {
+fn already_replacing_error(old: u64, next: u64) -> Exit {
     Exit::refused(format!(
         "server {next} was already added to replace server {old}. Start it; or run `tenure member remove {next}`, and then replace server {old} again"
     ))

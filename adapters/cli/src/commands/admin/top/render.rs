@@ -3,8 +3,11 @@
 use crate::commands::paged_list::ListRow;
 use crate::connect::cluster_status::{ClusterState, ReportedStatus};
 use crate::output::exit::Exit;
-use crate::output::print::{age, joined, list, lock_word, text, word};
-use crate::output::table::{TablePrinter, TextColor, cut, paint};
+use crate::output::print::{
+    array_or_empty, format_json_lock_name, format_optional_duration, join_with, safe_json_text,
+    safe_text,
+};
+use crate::output::table::{TablePrinter, TextColor, colorize, truncate_to_width};
 use serde_json::Value;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -53,22 +56,22 @@ pub(super) struct LockRow {
 }
 
 impl LockRow {
-    pub(super) fn of(lock: &Value) -> Self {
-        let waiters = list(&lock["waiters"]).iter();
+    pub(super) fn from_json(lock: &Value) -> Self {
+        let waiters = array_or_empty(&lock["waiters"]).iter();
         let (holder, lost) = (&lock["holders"][0], &lock["lost"][0]);
         let name = match (holder.is_object(), lost.is_object()) {
-            (false, true) => format!("{} (lock delay)", word(&lost["holder"])),
-            _ => word(&holder["holder"]),
+            (false, true) => format!("{} (lock delay)", safe_json_text(&lost["holder"])),
+            _ => safe_json_text(&holder["holder"]),
         };
         let left_ms = holder["remaining_ms"].as_u64();
         Self {
-            name: lock_word(&lock["lock"]),
+            name: format_json_lock_name(&lock["lock"]),
             waiting: lock["waiting"].as_u64().unwrap_or_default(),
             longest_ms: waiters.filter_map(|one| one["waiting_ms"].as_u64()).max(),
             held_ms: holder["held_ms"].as_u64(),
             left_ms: left_ms.or(lost["lock_delay_remaining_ms"].as_u64()),
             holder: name,
-            others: list(&lock["holders"]).len().saturating_sub(1),
+            others: array_or_empty(&lock["holders"]).len().saturating_sub(1),
         }
     }
 
@@ -79,22 +82,22 @@ impl LockRow {
         };
         let limit = key.pairs().into_iter().find(|(name, _)| name == LIMIT_NAME);
         match limit {
-            Some((_, tenure_client::Value::String(limit))) => format!("limit {}", text(limit)),
+            Some((_, tenure_client::Value::String(limit))) => format!("limit {}", safe_text(limit)),
             _ if key.kind() == KeyKind::Workers => format!("items of {}", key.queue()),
             _ => self.holder.clone(),
         }
     }
 
-    fn row(&self) -> [String; 6] {
+    fn cells(&self) -> [String; 6] {
         let holder = match self.others {
             0 => self.holder.clone(),
             others => format!("{} and {others} more", self.holder),
         };
         [
             self.waiting.to_string(),
-            age(self.longest_ms),
-            age(self.held_ms),
-            age(self.left_ms),
+            format_optional_duration(self.longest_ms),
+            format_optional_duration(self.held_ms),
+            format_optional_duration(self.left_ms),
             self.name.clone(),
             holder,
         ]
@@ -112,7 +115,7 @@ pub(super) struct TopView {
 }
 
 impl TopView {
-    pub(super) fn take(&mut self, seen: Result<ClusterSample, Exit>) {
+    pub(super) fn update(&mut self, seen: Result<ClusterSample, Exit>) {
         match seen {
             Ok(seen) => {
                 self.before = self.now.replace(seen);
@@ -123,11 +126,12 @@ impl TopView {
     }
 
     /// The output, with at most `count` lines, each cut at `width`.
-    pub(super) fn lines(&self, width: Option<u16>, count: usize) -> Vec<String> {
+    pub(super) fn render(&self, width: Option<u16>, count: usize) -> Vec<String> {
         let width = width.map(usize::from);
         let fit = |text: &str, tone| {
-            let text = width.map_or_else(|| text.to_owned(), |width| cut(text, width));
-            paint(&text, tone)
+            let text =
+                width.map_or_else(|| text.to_owned(), |width| truncate_to_width(text, width));
+            colorize(&text, tone)
         };
         let mut lines = Vec::new();
         if let Some(problem) = &self.problem {
@@ -138,11 +142,11 @@ impl TopView {
             return lines;
         };
         if let Some(servers) = &seen.servers {
-            let (second, tone) = match troubles(servers) {
-                none if none.is_empty() => (disks(servers), TextColor::Good),
+            let (second, tone) = match format_problems(servers) {
+                none if none.is_empty() => (format_disks(servers), TextColor::Good),
                 troubles => (troubles, TextColor::Bad),
             };
-            lines.push(fit(&self.cluster(servers, seen), tone));
+            lines.push(fit(&self.cluster_summary(servers, seen), tone));
             lines.push(fit(&second, TextColor::Plain));
         } else {
             let hint = "the servers are not shown: that needs the permission `read *` in all zones";
@@ -150,18 +154,23 @@ impl TopView {
         }
         // All servers report the same numbers, except those that are behind.
         let servers = seen.servers.as_ref();
-        let waiting = servers.map_or(0, |servers| servers.most(|status| status.tickets));
-        lines.push(fit(&blockers(&seen.locks, waiting), TextColor::Plain));
+        let waiting = servers.map_or(0, |servers| servers.max_reported(|status| status.tickets));
+        lines.push(fit(
+            &format_top_blockers(&seen.locks, waiting),
+            TextColor::Plain,
+        ));
         lines.push(String::new());
         // Most of the lines are for locks.
         let queues = seen.queues.iter().take(count / 5).map(QueueView::cells);
         let queues: Vec<_> = queues.collect();
         if !queues.is_empty() {
-            lines.extend(TablePrinter::within(QueueView::HEAD, width).rows(&queues));
+            lines.extend(TablePrinter::with_max_width(QueueView::HEAD, width).format_rows(&queues));
             lines.push(String::new());
         }
-        let mut table =
-            TablePrinter::within(["WAIT", "LONGEST", "HELD", "LEFT", "LOCK", "HOLDER"], width);
+        let mut table = TablePrinter::with_max_width(
+            ["WAIT", "LONGEST", "HELD", "LEFT", "LOCK", "HOLDER"],
+            width,
+        );
         let room = count.saturating_sub(lines.len() + 1);
         let mut locks: Vec<_> = seen.locks.iter().collect();
         match self.sort {
@@ -169,13 +178,13 @@ impl TopView {
             LockSortOrder::Longest => locks.sort_by_key(|lock| Reverse(lock.longest_ms)),
             LockSortOrder::Held => locks.sort_by_key(|lock| Reverse(lock.held_ms)),
         }
-        let rows: Vec<_> = locks.into_iter().take(room).map(LockRow::row).collect();
-        lines.extend(table.rows(&rows));
+        let rows: Vec<_> = locks.into_iter().take(room).map(LockRow::cells).collect();
+        lines.extend(table.format_rows(&rows));
         lines.truncate(count);
         lines
     }
 
-    pub(super) fn keys(&self, width: u16) -> String {
+    pub(super) fn key_help_line(&self, width: u16) -> String {
         let key = |sort, name: &str| match sort == self.sort {
             true => format!("[{name}]"),
             false => format!(" {name} "),
@@ -184,60 +193,68 @@ impl TopView {
         let longest = key(LockSortOrder::Longest, "l: longest wait");
         let held = key(LockSortOrder::Held, "h: held longest");
         let keys = format!("{waiting} {longest} {held}  q: quit");
-        paint(&cut(&keys, width.into()), TextColor::Head)
+        colorize(&truncate_to_width(&keys, width.into()), TextColor::Head)
     }
 
     /// The leader, the number of running servers, and the load.
-    fn cluster(&self, servers: &ClusterState, seen: &ClusterSample) -> String {
+    fn cluster_summary(&self, servers: &ClusterState, seen: &ClusterSample) -> String {
         let leads = servers.leader().map_or_else(
             || "NO LEADER: last known state".to_owned(),
             |leader| format!("server {leader} leads"),
         );
-        let (up, all) = (servers.up().count(), servers.servers.len());
-        let rate = self.before.as_ref().and_then(|before| rate(before, seen));
+        let (up, all) = (servers.up_servers().count(), servers.servers.len());
+        let rate = self
+            .before
+            .as_ref()
+            .and_then(|before| changes_per_second(before, seen));
         let rate = rate.map_or_else(String::new, |rate| format!("   {rate:.0} changes/s"));
         format!(
             "{leads}, {up} of {all} up{rate}   {} locks   {} waiting   {} sessions",
-            servers.most(|status| status.locks),
-            servers.most(|status| status.tickets),
-            servers.most(|status| status.sessions)
+            servers.max_reported(|status| status.locks),
+            servers.max_reported(|status| status.tickets),
+            servers.max_reported(|status| status.sessions)
         )
     }
 }
 
 /// Changes of locks per second, as counted by a server that answered both times.
-fn rate(before: &ClusterSample, now: &ClusterSample) -> Option<f64> {
+fn changes_per_second(before: &ClusterSample, now: &ClusterSample) -> Option<f64> {
     let since = |(id, now): (u64, &ReportedStatus)| {
-        let mut before = before.servers.as_ref()?.up();
+        let mut before = before.servers.as_ref()?.up_servers();
         let (_, before) = before.find(|(before, _)| *before == id)?;
         now.lock_changes.checked_sub(before.lock_changes)
     };
-    let changes = now.servers.as_ref()?.up().filter_map(since).max()?;
+    let changes = now.servers.as_ref()?.up_servers().filter_map(since).max()?;
     let seconds = now.when.since(before.when).as_secs_f64();
     (seconds > 0.0).then(|| changes as f64 / seconds)
 }
 
 /// Problems of single servers. `tenure doctor` tells more.
-fn troubles(servers: &ClusterState) -> String {
-    let down = servers.down();
+fn format_problems(servers: &ClusterState) -> String {
+    let down = servers.down_servers();
     let down = down.map(|(server, why)| format!("server {} is down: {why}", server.id));
-    let lost = servers.up().filter(|(_, status)| status.leader.is_none());
+    let lost = servers
+        .up_servers()
+        .filter(|(_, status)| status.leader.is_none());
     let lost = lost.map(|(id, _)| format!("server {id} knows no leader"));
-    let full = servers.up().filter(|(_, status)| status.disk.full);
+    let full = servers.up_servers().filter(|(_, status)| status.disk.full);
     let full = full.map(|(id, _)| format!("the disk of server {id} is full"));
-    text(joined(down.chain(lost).chain(full), "; "))
+    safe_text(join_with(down.chain(lost).chain(full), "; "))
 }
 
 /// The speed and the free space of the disks: every change waits for a sync.
-fn disks(servers: &ClusterState) -> String {
-    let free = servers.up().map(|(_, status)| status.disk.free_bytes).min();
+fn format_disks(servers: &ClusterState) -> String {
+    let free = servers
+        .up_servers()
+        .map(|(_, status)| status.disk.free_bytes)
+        .min();
     let (slowest, free) = (servers.slowest_sync_ms(), free.unwrap_or_default() >> 30);
     format!("disks: {slowest:.1} ms a sync, {free} GiB free")
 }
 
 /// The holders that keep most clients waiting. `waiting` is the number of waiting clients in all
 /// zones.
-fn blockers(locks: &[LockRow], waiting: u64) -> String {
+fn format_top_blockers(locks: &[LockRow], waiting: u64) -> String {
     let mut by = BTreeMap::<String, u64>::new();
     for lock in locks.iter().filter(|lock| lock.waiting > 0) {
         *by.entry(lock.blocker()).or_default() += lock.waiting;

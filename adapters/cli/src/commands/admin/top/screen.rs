@@ -28,7 +28,7 @@ pub(super) struct Screen {
 }
 
 /// The width and height of the terminal. If it reports none, the classic 80 by 24.
-pub(super) fn size() -> (u16, u16) {
+pub(super) fn terminal_size() -> (u16, u16) {
     match terminal::size().unwrap_or_default() {
         (0, _) | (_, 0) => (80, 24),
         size => size,
@@ -42,7 +42,7 @@ impl Screen {
         // Otherwise the message of a panic would disappear with the alternate screen.
         let before = std::panic::take_hook();
         std::panic::set_hook(Box::new(move |panic| {
-            restore();
+            restore_terminal();
             before(panic);
         }));
         terminal::enable_raw_mode()?;
@@ -54,9 +54,9 @@ impl Screen {
     }
 
     /// Waits for an action. `None` if the terminal is gone.
-    pub(super) async fn event(&mut self) -> Option<UserAction> {
+    pub(super) async fn next_action(&mut self) -> Option<UserAction> {
         Some(match self.events.recv().await? {
-            event::Event::Key(key) if key.kind == KeyEventKind::Press => meant_by(key),
+            event::Event::Key(key) if key.kind == KeyEventKind::Press => action_for_key(key),
             _ => UserAction::Drawn,
         })
     }
@@ -69,7 +69,7 @@ impl Screen {
             queue!(
                 out,
                 MoveTo(0, row),
-                Print(crate::output::print::escaped(text)),
+                Print(crate::output::print::escape_invisible(text)),
                 rest
             )?;
         }
@@ -81,17 +81,17 @@ impl Screen {
 
 impl Drop for Screen {
     fn drop(&mut self) {
-        restore();
+        restore_terminal();
     }
 }
 
 /// Restores the terminal as far as possible. There is no way to report an error here.
-fn restore() {
+fn restore_terminal() {
     drop(execute!(io::stdout(), Show, LeaveAlternateScreen));
     drop(terminal::disable_raw_mode());
 }
 
-fn meant_by(key: KeyEvent) -> UserAction {
+fn action_for_key(key: KeyEvent) -> UserAction {
     match key.code {
         KeyCode::Char('c') if key.modifiers.contains(KeyModifiers::CONTROL) => UserAction::Quit,
         KeyCode::Char('q') | KeyCode::Esc => UserAction::Quit,

@@ -13,12 +13,13 @@ const REVOKED: &str = "the certificate of web is revoked";
 /// The name of a client that sends `others` after its certificate, or why it is refused.
 fn name([authorities, lists]: [&[&str]; 2], client: &Pair, others: &[&str]) -> String {
     let given = OperatorCerts::default();
-    let believed = given.believe(authorities.concat().as_bytes(), lists.concat().as_bytes());
+    let believed =
+        given.trust_client_cas(authorities.concat().as_bytes(), lists.concat().as_bytes());
     believed.expect("the files are valid");
     let chain = client.certificate.pem() + &others.concat();
-    let chain = pem::certificates(chain.as_bytes()).expect("they are certificates");
+    let chain = pem::parse_certificates(chain.as_bytes()).expect("they are certificates");
     given
-        .name(&chain, clock::since_1970())
+        .verify_client_name(&chain, clock::since_1970())
         .unwrap_or_else(|why| why)
 }
 
@@ -53,8 +54,8 @@ fn a_common_name_is_read_in_its_own_encoding() {
 #[test]
 fn a_revoked_authority_proves_nothing_wherever_its_certificate_is() {
     let top = CompanyCa::new("top");
-    let middle = CompanyCa::below("middle", Some(&top));
-    let low = CompanyCa::below("low", Some(&middle));
+    let middle = CompanyCa::issued_by("middle", Some(&top));
+    let low = CompanyCa::issued_by("low", Some(&middle));
     let (web, chain) = (low.sign(|_| {}), [low.pem.as_str(), &middle.pem]);
     let bundles: [&[&str]; 4] = [
         &[&top.pem],
@@ -63,7 +64,10 @@ fn a_revoked_authority_proves_nothing_wherever_its_certificate_is() {
         &[&middle.pem],
     ];
     for bundle in bundles {
-        assert_eq!(name([bundle, &[&top.list_of(8)]], &web, &chain), "web");
+        assert_eq!(
+            name([bundle, &[&top.revocation_list(8)]], &web, &chain),
+            "web"
+        );
         assert_eq!(name([bundle, &[&top.revoked()]], &web, &chain), REVOKED);
     }
     // The root has the number 7 itself, but only its issuer could revoke it.
@@ -76,12 +80,12 @@ fn a_revoked_authority_proves_nothing_wherever_its_certificate_is() {
 #[test]
 fn an_authority_is_revoked_also_if_its_signature_cannot_be_verified() {
     let top = CompanyCa::new("top");
-    let middle = CompanyCa::below("middle", Some(&CompanyCa::new("top")));
-    let low = CompanyCa::below("low", Some(&CompanyCa::new("middle")));
+    let middle = CompanyCa::issued_by("middle", Some(&CompanyCa::new("top")));
+    let low = CompanyCa::issued_by("low", Some(&CompanyCa::new("middle")));
     let bundle: &[&str] = &[&top.pem, &middle.pem, &low.pem];
     for issuer in [&middle, &low] {
         let web = issuer.sign(|_| {});
-        assert_eq!(name([bundle, &[&top.list_of(8)]], &web, &[]), "web");
+        assert_eq!(name([bundle, &[&top.revocation_list(8)]], &web, &[]), "web");
         assert_eq!(name([bundle, &[&top.revoked()]], &web, &[]), REVOKED);
     }
 }
@@ -89,10 +93,10 @@ fn an_authority_is_revoked_also_if_its_signature_cannot_be_verified() {
 #[test]
 fn each_list_counts_for_the_key_that_signed_it() {
     let (old, new) = (CompanyCa::new("ours"), CompanyCa::new("ours"));
-    let (revoking, other) = (old.revoked(), old.list_of(8));
+    let (revoking, other) = (old.revoked(), old.revocation_list(8));
     let (of_old, of_new) = (old.sign(|_| {}), new.sign(|_| {}));
     let both: &[&str] = &[&new.pem, &old.pem];
-    let of_new_key = new.list_of(8);
+    let of_new_key = new.revocation_list(8);
     let orders: [&[&str]; 3] = [
         &[&other, &revoking],
         &[&revoking, &other],
@@ -122,7 +126,7 @@ fn encoded_otherwise(company: &CompanyCa, name: &str) -> CompanyCa {
 #[test]
 fn a_list_counts_however_it_encodes_the_name_of_its_issuer() {
     let top = CompanyCa::new("top");
-    let middle = CompanyCa::below("middle", Some(&top));
+    let middle = CompanyCa::issued_by("middle", Some(&top));
     let (web, chain) = (middle.sign(|_| {}), [middle.pem.as_str()]);
     let bundles: [&[&str]; 2] = [&[&top.pem], &[&top.pem, &middle.pem]];
     for bundle in bundles {
@@ -156,9 +160,9 @@ fn no_block_of_a_file_is_skipped() {
         let chain = join(&own.certificate.pem(), &first.pem);
         let key = join(&own.key.serialize_pem(), "");
         given
-            .serve(chain.as_bytes(), key.as_bytes())
+            .set_server_cert(chain.as_bytes(), key.as_bytes())
             .expect("they match");
-        assert_eq!(given.pair().expect("it is served").cert.len(), 2);
+        assert_eq!(given.server_cert().expect("it is served").cert.len(), 2);
     }
     let damages: [fn(&str) -> String; 4] = [
         |block| format!(" {block}"),
@@ -171,7 +175,7 @@ fn no_block_of_a_file_is_skipped() {
         },
     ];
     let believe = |authorities: &str, lists: &str| {
-        OperatorCerts::default().believe(authorities.as_bytes(), lists.as_bytes())
+        OperatorCerts::default().trust_client_cas(authorities.as_bytes(), lists.as_bytes())
     };
     for damage in damages {
         let damaged = Err(CertError::DamagedBlock);
@@ -196,7 +200,7 @@ fn a_certificate_that_cannot_be_used_is_refused_with_the_reason() {
     let reason = "has an unsupported critical extension";
     assert!(name([&[&ours.pem], &[]], &odd, &[]).contains(reason));
     let (certificate, key) = (odd.certificate.pem(), odd.key.serialize_pem());
-    let served = OperatorCerts::default().serve(certificate.as_bytes(), key.as_bytes());
+    let served = OperatorCerts::default().set_server_cert(certificate.as_bytes(), key.as_bytes());
     assert!(served.expect_err("it is odd").to_string().contains(reason));
 }
 
@@ -221,14 +225,16 @@ BWsbSidwG6v+YdrRlAf30u/Ffepz3yTkhsAEqpW0rB7DMBoJ
 #[test]
 fn only_an_authority_may_be_of_version_1() {
     let (given, certificate) = (OperatorCerts::default(), CERTIFICATE_1.as_bytes());
-    given.believe(certificate, b"").expect("it is an authority");
+    given
+        .trust_client_cas(certificate, b"")
+        .expect("it is an authority");
     let why = |result: Result<(), CertError>| result.expect_err("it is too old").to_string();
-    let list = why(given.believe(certificate, LIST_1.as_bytes()));
+    let list = why(given.trust_client_cas(certificate, LIST_1.as_bytes()));
     assert!(
         list.starts_with("revocation list 1 has version 1"),
         "{list}"
     );
-    let served = why(given.serve(certificate, b""));
+    let served = why(given.set_server_cert(certificate, b""));
     assert!(served.contains("is not of version 3"), "{served}");
 }
 
@@ -245,9 +251,13 @@ fn a_chain_ends_with_its_earliest_certificate() {
     );
     let given = OperatorCerts::default();
     given
-        .serve(chain.as_bytes(), key.as_bytes())
+        .set_server_cert(chain.as_bytes(), key.as_bytes())
         .expect("they match");
-    let ends = given.ends().map(|ends| ends.as_secs());
+    let ends = given.expires_at().map(|ends| ends.as_secs());
     assert_eq!(ends, Some(end.unix_timestamp().unsigned_abs()));
-    assert!(given.ends_soon().is_some_and(|left| left.is_zero()));
+    assert!(
+        given
+            .time_left_if_expiring()
+            .is_some_and(|left| left.is_zero())
+    );
 }

@@ -15,24 +15,32 @@ struct Run {
 }
 
 impl Run {
-    fn below(&mut self, bound: u64) -> u64 {
+    fn random_below(&mut self, bound: u64) -> u64 {
         self.rng.below(bound)
     }
 
-    fn pairs(&mut self) -> String {
-        let (host, site, tenant) = (self.below(3), self.below(2), self.below(TENANTS));
+    fn random_pairs(&mut self) -> String {
+        let (host, site, tenant) = (
+            self.random_below(3),
+            self.random_below(2),
+            self.random_below(TENANTS),
+        );
         format!("host={host}u8, site={site}u8, tenant={tenant}u8")
     }
 
-    fn draw(&mut self) -> Operation {
-        let (text, wait_ms) = (self.pairs(), self.below(2) * 3_600_000);
-        let (host, max) = (self.below(5), self.below(3) as u32);
-        match self.below(32) {
+    fn random_operation(&mut self) -> Operation {
+        let (text, wait_ms) = (self.random_pairs(), self.random_below(2) * 3_600_000);
+        let (host, max) = (self.random_below(5), self.random_below(3) as u32);
+        match self.random_below(32) {
             0..9 => push_to(&text, max as u8),
             9..18 => {
                 let selector = format!("host={host}u8");
                 let selector = if host == 4 { "" } else { &selector };
-                take_by(selector, ChannelOrder::ALL[self.below(4) as usize], wait_ms)
+                take_by(
+                    selector,
+                    ChannelOrder::ALL[self.random_below(4) as usize],
+                    wait_ms,
+                )
             }
             18..20 => job(&text, wait_ms),
             20 => taint(&text, if max == 0 { "{gpu=1u8}" } else { "" }),
@@ -44,18 +52,18 @@ impl Run {
                 Operation::RemoveLimit { name }
             }
             _ => {
-                let nth = self.below(self.grants.len().max(1) as u64) as usize;
+                let nth = self.random_below(self.grants.len().max(1) as u64) as usize;
                 let number = self.grants.keys().nth(nth).copied();
                 match number.and_then(|number| self.grants.remove(&number)) {
                     Some(grant) if max > 0 && !grant.key().queue().is_empty() => done(&grant),
-                    Some(grant) => give_back(&grant),
+                    Some(grant) => release_grant(&grant),
                     None => take(),
                 }
             }
         }
     }
 
-    fn note(&mut self, number: usize, answer: Answer) {
+    fn record_answer(&mut self, number: usize, answer: Answer) {
         let outcome = match answer {
             Answer::Queued { ticket, .. } => {
                 self.waiting.insert(ticket, number);
@@ -74,9 +82,9 @@ impl Run {
 
     /// Applies a command and all that it causes. Offers are confirmed in the order of arrival.
     fn step(&mut self, number: usize) -> Operation {
-        let operation = self.draw();
+        let operation = self.random_operation();
         let (answer, mut events) = self.world.decide(RetryIdentity::None, &operation);
-        self.note(number, answer);
+        self.record_answer(number, answer);
         if number.is_multiple_of(16) {
             self.world.restart();
         }
@@ -86,8 +94,8 @@ impl Run {
         for ticket in offered {
             events.extend(self.world.run(&Operation::Confirm { ticket }));
         }
-        for (ticket, answer) in ends(&events) {
-            self.note(self.waiting[&ticket], answer);
+        for (ticket, answer) in ended_tickets(&events) {
+            self.record_answer(self.waiting[&ticket], answer);
         }
         operation
     }
@@ -106,15 +114,15 @@ fn begin(seed: u64, search_steps: usize) -> Run {
         outcomes: BTreeMap::new(),
     };
     run.world.audits = false;
-    run.world.limit("per-tenant", "tenant", 0);
-    let backlog: Vec<String> = (0..40).map(|_| run.pairs()).collect();
+    run.world.set_limit("per-tenant", "tenant", 0);
+    let backlog: Vec<String> = (0..40).map(|_| run.random_pairs()).collect();
     run.world.load(backlog.iter().map(|text| push_to(text, 0)));
     run
 }
 
 #[test]
 fn a_tiny_budget_delays_results_and_changes_none() {
-    for seed in crate::base::test_cases::sample(0..24) {
+    for seed in crate::base::test_cases::sample_cases(0..24) {
         let (mut tiny, mut huge) = (begin(seed, 1), begin(seed, 1 << 30));
         for number in 0..200 {
             let (operation, _) = (tiny.step(number), huge.step(number));

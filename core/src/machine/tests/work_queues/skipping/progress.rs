@@ -6,46 +6,48 @@ use crate::protocol::log_codec::{self, LevelNotice};
 
 #[test]
 fn a_worker_that_waited_before_the_rise_of_the_level_gets_the_next_permit() {
-    let mut world = World::at(Level::IN_TIME, Limits::default());
-    world.limit("per-tenant", "tenant", 1);
-    let holder = world.get(&job(r#"tenant="a""#, 0));
+    let mut world = World::at_level(Level::IN_TIME, Limits::default());
+    world.set_limit("per-tenant", "tenant", 1);
+    let holder = world.acquire_granted(&job(r#"tenant="a""#, 0));
     world.run(&push_to(r#"tenant="a""#, 0));
     let (worker, _) = world.queued(RetryIdentity::None, wait(""));
     let level = Level::SENDER_TIME.get();
-    world.entry(
+    world.apply_entry(
         EntryKind::Batch,
         &[log_codec::encode_notice(LevelNotice::Rise { level })],
     );
-    assert_eq!(offers(&world.run(&give_back(&holder))), [worker]);
+    assert_eq!(offers(&world.run(&release_grant(&holder))), [worker]);
 }
 
 #[test]
 fn a_worker_gets_the_permit_after_a_claim_beside_many_open_groups() {
     let mut world = World::new();
-    world.limit("per-tenant", "tenant", 1);
+    world.set_limit("per-tenant", "tenant", 1);
     world.queued(RetryIdentity::None, wait("idle=any"));
     let tenants = (0..=8).map(|n| format!("tenant={n}u32"));
-    let holders: Vec<_> = tenants.map(|it| world.get(&job(&it, 0))).collect();
+    let holders: Vec<_> = tenants
+        .map(|it| world.acquire_granted(&job(&it, 0)))
+        .collect();
     let (ticket, _) = world.queued(RetryIdentity::None, job("tenant=8u32", 60_000));
     let (worker, _) = world.queued(RetryIdentity::None, wait("tenant=8u32"));
     world.load((0..=8).map(|n| push_to(&format!("tenant={n}u32"), 0)));
     for holder in &holders {
-        world.run(&give_back(holder));
+        world.run(&release_grant(holder));
     }
     let (Answer::Granted(claim), _) =
-        world.told(RetryIdentity::None, Operation::Confirm { ticket })
+        world.execute_with_events(RetryIdentity::None, Operation::Confirm { ticket })
     else {
         panic!("the claim has an offer");
     };
-    assert_eq!(offers(&world.run(&give_back(&claim))), [worker]);
+    assert_eq!(offers(&world.run(&release_grant(&claim))), [worker]);
 }
 
 #[test]
 fn a_worker_gets_an_item_that_came_while_groups_were_dissolved() {
     let mut world = slow_world();
-    world.limit("per-tenant", "tenant", 1);
-    let holder = world.get(&job(r#"tenant="a""#, 0));
-    world.get(&job(r#"tenant="big""#, 0));
+    world.set_limit("per-tenant", "tenant", 1);
+    let holder = world.acquire_granted(&job(r#"tenant="a""#, 0));
+    world.acquire_granted(&job(r#"tenant="big""#, 0));
     let (worker, _) = world.queued(RetryIdentity::None, wait(r#"tenant="a""#));
     for n in 0..20 {
         world.run(&push_to(&format!(r#"n={n}u32, tenant="big""#), 0));
@@ -57,17 +59,17 @@ fn a_worker_gets_an_item_that_came_while_groups_were_dissolved() {
     assert!(world.machine.items.has_reopening(ZoneId::new(0)));
     world.run(&push_to(r#"tenant="a""#, 0));
     world.run(&take_by(r#"tenant="big""#, ChannelOrder::Oldest, 0));
-    assert_eq!(offers(&world.run(&give_back(&holder))), [worker]);
+    assert_eq!(offers(&world.run(&release_grant(&holder))), [worker]);
 }
 
 #[test]
 fn an_early_and_a_late_worker_do_not_undo_each_others_searches() {
     let mut world = slow_world();
-    world.limit("per-tenant", "tenant", 2);
+    world.set_limit("per-tenant", "tenant", 2);
     world.queued(RetryIdentity::None, wait("idle=any"));
     for n in 0..12 {
         let text = format!("tenant={n}u32");
-        world.get(&job(&text, 0));
+        world.acquire_granted(&job(&text, 0));
         let both = Acquire::of(
             LockSet::one(pairs(&text).limited(2).unwrap(), Shared),
             LEASE,
@@ -113,13 +115,13 @@ fn new_kinds_of_workers_share_one_search() {
 #[test]
 fn an_override_for_another_tenant_leaves_a_backlog_in_its_group() {
     let mut world = slow_world();
-    world.limit("per-tenant", "tenant", 0);
+    world.set_limit("per-tenant", "tenant", 0);
     world.load((0..5).map(|n| push_to(&format!(r#"n={n}u32, tenant="big""#), 0)));
     world.run(&take());
     world.run(&set("per-tenant/a", r#"tenant="a""#, Some(1)));
     assert!(world.is_idle());
     world.run(&set("per-tenant/big", r#"tenant="big""#, Some(1)));
-    world.get(&take());
+    world.acquire_granted(&take());
 }
 
 #[test]
@@ -139,7 +141,7 @@ fn pushes_that_long_selectors_make_costly_fill_an_entry_soon_and_none_is_put_off
     // One that is proposed again would come after later pushes to its channel.
     world.push_unwanted(0..100);
     assert_eq!(world.items().len(), 100);
-    world.pass(3_600_000);
+    world.advance(3_600_000);
     world.finish_work();
     assert_eq!((cost(&mut world), world.machine.audit()), (1, Ok(())));
 }

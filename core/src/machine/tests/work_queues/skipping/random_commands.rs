@@ -4,7 +4,7 @@ use super::*;
 use crate::config::{Change, Right, Rule, UserQuota, Verb};
 use crate::machine::tests::snapshots::WrittenSnapshot;
 use crate::protocol::command;
-use crate::protocol::key::locks_named;
+use crate::protocol::key::parse_pattern;
 use crate::protocol::log_codec::{self, LevelNotice};
 use alloc::collections::{BTreeMap, BTreeSet};
 use proptest::prelude::proptest;
@@ -31,16 +31,16 @@ struct Run {
 }
 
 impl Run {
-    fn below(&mut self, bound: u8) -> u8 {
+    fn random_below(&mut self, bound: u8) -> u8 {
         self.rng.below(bound.into()).try_into().unwrap()
     }
 
-    fn index_below(&mut self, len: usize) -> usize {
+    fn random_index(&mut self, len: usize) -> usize {
         self.rng.below(len as u64).try_into().unwrap()
     }
 
-    fn some_ticket(&mut self) -> TicketId {
-        let nth = self.index_below(self.waiting.len().max(1));
+    fn random_ticket(&mut self) -> TicketId {
+        let nth = self.random_index(self.waiting.len().max(1));
         let found = self.waiting.iter().nth(nth);
         let (ticket, zone) = found.map(|(a, b)| (*a, *b)).unwrap_or_default();
         self.world.zone = zone;
@@ -48,17 +48,20 @@ impl Run {
     }
 
     fn claim(&mut self, text: &str) -> (RetryIdentity, Operation) {
-        let wait_ms = [0, 20, 300, HOUR_MS, HOUR_MS][self.index_below(5)];
-        let (host, n) = (self.below(5), 1 + u32::from(self.below(5) / 4));
+        let wait_ms = [0, 20, 300, HOUR_MS, HOUR_MS][self.random_index(5)];
+        let (host, n) = (
+            self.random_below(5),
+            1 + u32::from(self.random_below(5) / 4),
+        );
         let selector = format!("host={host}u8");
         let selector = if host == 4 { "" } else { &selector };
-        let mut acquire = match self.below(2) {
-            0 => worker(selector, ChannelOrder::ALL[self.index_below(4)], 0),
+        let mut acquire = match self.random_below(2) {
+            0 => worker(selector, ChannelOrder::ALL[self.random_index(4)], 0),
             _ => Acquire::of(LockSet::one(pairs(text).limited(n).unwrap(), Shared), LEASE),
         };
-        (acquire.wait_ms, acquire.priority) = (wait_ms, self.below(10) / 9);
+        (acquire.wait_ms, acquire.priority) = (wait_ms, self.random_below(10) / 9);
         self.sent += 1;
-        let client = match self.below(3) {
+        let client = match self.random_below(3) {
             0 if self.world.zone == 0 => {
                 acquire.life = Lifetime::Session;
                 numbered(self.session, self.sent, self.sent - 1)
@@ -66,7 +69,7 @@ impl Run {
             1 => key(self.sent.into()),
             _ => RetryIdentity::None,
         };
-        if client.session().is_none() && self.below(3) == 0 {
+        if client.session().is_none() && self.random_below(3) == 0 {
             self.world.principal = "ann";
             self.of_ann.insert(self.world.seq + 1);
         }
@@ -76,7 +79,7 @@ impl Run {
     fn change_of_rights(&mut self) -> Operation {
         let right = Right {
             verb: Verb::Lock,
-            locks: locks_named("other").unwrap(),
+            locks: parse_pattern("other").unwrap(),
             zone: None,
             quota: UserQuota::NONE,
         };
@@ -87,17 +90,24 @@ impl Run {
         } else {
             Change::Allow(Rule { user, right })
         };
-        let (expect, by) = (self.world.machine.shared().mark().change, "bob".into());
+        let (expect, by) = (
+            self.world.machine.shared_config().version().change,
+            "bob".into(),
+        );
         Operation::Configure(command::Configure { expect, by, change })
     }
 
-    fn draw(&mut self) -> (RetryIdentity, Operation) {
-        (self.world.zone, self.world.principal) = (u32::from(self.below(8) / 7), "");
-        let (host, site, tenant) = (self.below(3), self.below(2), self.below(12));
+    fn random_command(&mut self) -> (RetryIdentity, Operation) {
+        (self.world.zone, self.world.principal) = (u32::from(self.random_below(8) / 7), "");
+        let (host, site, tenant) = (
+            self.random_below(3),
+            self.random_below(2),
+            self.random_below(12),
+        );
         let text = format!("host={host}u8, site={site}u8, tenant={tenant}u8");
-        let max = u32::from(self.below(3));
-        let operation = match self.below(50) {
-            0..8 => push_to(&text, self.below(3)),
+        let max = u32::from(self.random_below(3));
+        let operation = match self.random_below(50) {
+            0..8 => push_to(&text, self.random_below(3)),
             8..26 => return self.claim(&text),
             26 => taint(&text, if max == 0 { "{gpu=1u8}" } else { "" }),
             27..30 => set("per-tenant", "tenant", Some(max.max(site.into()))),
@@ -113,24 +123,24 @@ impl Run {
             }
             35 => self.change_of_rights(),
             36 => Operation::Cancel {
-                ticket: self.some_ticket(),
+                ticket: self.random_ticket(),
             },
             37 => Operation::CallerLeft {
-                ticket: self.some_ticket(),
+                ticket: self.random_ticket(),
                 last: self.world.seq,
                 returns: max == 0,
             },
             38 => Operation::Confirm {
-                ticket: self.some_ticket(),
+                ticket: self.random_ticket(),
             },
             _ if self.grants.is_empty() => take(),
             _ => {
-                let nth = self.index_below(self.grants.len());
+                let nth = self.random_index(self.grants.len());
                 let grant = self.grants.swap_remove(nth);
                 self.world.zone = grant.zone.get();
                 match max {
-                    _ if grant.key().queue().is_empty() => give_back(&grant),
-                    0 => give_back(&grant),
+                    _ if grant.key().queue().is_empty() => release_grant(&grant),
+                    0 => release_grant(&grant),
                     1 if site == 0 => fail(&grant),
                     _ => done(&grant),
                 }
@@ -139,7 +149,7 @@ impl Run {
         (RetryIdentity::None, operation)
     }
 
-    fn note(&mut self, event: Event) {
+    fn record_event(&mut self, event: Event) {
         match event {
             Event::Answered { command_id, answer } => match answer {
                 Answer::Queued { ticket, .. } => {
@@ -180,32 +190,34 @@ impl Run {
         let slot = self.world.machine.applied();
         self.twin.apply(slot, &entry, &mut same);
         assert_eq!(events, same);
-        events.into_iter().for_each(|event| self.note(event));
+        events
+            .into_iter()
+            .for_each(|event| self.record_event(event));
     }
 
     fn step(&mut self) {
         let mut commands = Vec::new();
         for ticket in core::mem::take(&mut self.offered) {
-            if let (Some(zone), 1..) = (self.waiting.get(&ticket).copied(), self.below(12)) {
+            if let (Some(zone), 1..) = (self.waiting.get(&ticket).copied(), self.random_below(12)) {
                 (self.world.zone, self.world.principal) = (zone, "");
                 commands.push(self.encode((RetryIdentity::None, Operation::Confirm { ticket })));
             }
         }
-        for _ in 0..self.below(7) {
-            let command = self.draw();
+        for _ in 0..self.random_below(7) {
+            let command = self.random_command();
             commands.push(self.encode(command));
         }
-        self.world.ms += [0, 1, 1, 4, 12, 150][self.index_below(6)];
+        self.world.ms += [0, 1, 1, 4, 12, 150][self.random_index(6)];
         self.apply(&commands);
-        if self.below(8) == 0 {
+        if self.random_below(8) == 0 {
             assert_eq!(self.twin.state_hash(), self.world.machine.state_hash());
-            self.copy();
+            self.restore_twin();
         }
     }
 
-    fn copy(&mut self) {
+    fn restore_twin(&mut self) {
         let limits = self.world.machine.limits;
-        self.twin = WrittenSnapshot::of(&mut self.twin)
+        self.twin = WrittenSnapshot::from_machine(&mut self.twin)
             .restored(limits, 7)
             .unwrap();
     }
@@ -229,10 +241,10 @@ fn run(seed: u32) {
     let level = [Level::IN_TIME, Level::LATEST][usize::from(!seed.is_multiple_of(5))];
     world.lead(Fence::new(1 << 20), level);
     world.principal = "";
-    world.limit("per-tenant", "tenant", 1);
+    world.set_limit("per-tenant", "tenant", 1);
     let session = world.session(HOUR_MS, "s");
     let limits = world.machine.limits;
-    let twin = WrittenSnapshot::of(&mut world.machine)
+    let twin = WrittenSnapshot::from_machine(&mut world.machine)
         .restored(limits, 7)
         .unwrap();
     let mut run = Run {
@@ -266,7 +278,7 @@ fn run(seed: u32) {
 }
 
 proptest! {
-    #![proptest_config(crate::base::test_cases::cases(8))]
+    #![proptest_config(crate::base::test_cases::config_with_cases(8))]
 
     #[test]
     fn mixed_work_ends_and_a_machine_from_a_snapshot_agrees(seed: u32) {

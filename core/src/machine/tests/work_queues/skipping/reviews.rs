@@ -14,19 +14,19 @@ fn unaudited() -> World {
 fn changes_and_claims_cost_the_same_beside_other_limits_and_their_waiters() {
     let costs = |others: usize| {
         let mut world = unaudited();
-        world.limit("per-site", "site", 1);
+        world.set_limit("per-site", "site", 1);
         world.load((0..others).map(|n| set(&format!("l{n}"), &format!("l={n}u32"), Some(1))));
         let plain = |n: usize| acquire(&(n / 2).to_string(), Exclusive, LEASE, HOUR_MS);
         world.load((0..2 * others).map(plain));
         world.load((0..2 * others).map(|n| job(&format!("site={}u32", n / 2), HOUR_MS)));
-        let before = world.machine.visits();
+        let before = world.machine.total_visits();
         world.run(&set("per-tenant", "tenant", Some(2)));
         world.run(&set("per-tenant/a", r#"tenant="a""#, Some(1)));
         let (changes, before) = (
-            world.machine.visits() - before,
+            world.machine.total_visits() - before,
             world.machine.rules.visits(),
         );
-        world.get(&job(r#"l=1u32, tenant="a""#, 0));
+        world.acquire_granted(&job(r#"l=1u32, tenant="a""#, 0));
         [changes, world.machine.rules.visits() - before]
     };
     // The ordered index of limits is deeper.
@@ -36,7 +36,7 @@ fn changes_and_claims_cost_the_same_beside_other_limits_and_their_waiters() {
 /// The most visits of an entry while changes serve, move and free the claims of so many tenants.
 fn longest_entries(claims: usize, tenants: usize) -> Vec<u64> {
     let mut world = unaudited();
-    world.limit("per-tenant", "tenant", 1);
+    world.set_limit("per-tenant", "tenant", 1);
     let claim = |n| job(&format!("kind=1u8, tenant={}u32", n % tenants), HOUR_MS);
     world.load((0..tenants + claims).map(claim));
     let name = "per-tenant".into();
@@ -49,9 +49,9 @@ fn longest_entries(claims: usize, tenants: usize) -> Vec<u64> {
     let longest = changes.map(|change| {
         let (mut longest, mut commands) = (0, Vec::from([(RetryIdentity::None, change)]));
         while !commands.is_empty() || world.has_work() {
-            let before = world.machine.visits();
+            let before = world.machine.total_visits();
             offered += offers(&world.batch(&core::mem::take(&mut commands))).len();
-            longest = longest.max(world.machine.visits() - before);
+            longest = longest.max(world.machine.total_visits() - before);
         }
         longest
     });
@@ -71,9 +71,9 @@ fn with_waiting_claims() -> (World, [TicketId; 2]) {
         expiry_batch: 2,
         ..Limits::default()
     });
-    world.limit("per-tenant", "tenant", 1);
+    world.set_limit("per-tenant", "tenant", 1);
     world.load((0..40).map(|n| job(&format!("tenant={}u8", n / 2), HOUR_MS)));
-    world.get(&job(r#"tenant="z""#, 0));
+    world.acquire_granted(&job(r#"tenant="z""#, 0));
     let last = [(); 2].map(|()| world.queued(RetryIdentity::None, job(BOBS, HOUR_MS)).0);
     (world, last)
 }
@@ -87,10 +87,18 @@ fn no_claim_worker_or_change_overtakes_an_unfinished_review() {
         for later in [job(BOBS, 0), take()] {
             let (mut world, last) = with_waiting_claims();
             world.run(&push_to(BOBS, 0));
-            assert_eq!(offers(&world.told(RetryIdentity::None, bobs(max)).1), []);
+            assert_eq!(
+                offers(&world.execute_with_events(RetryIdentity::None, bobs(max)).1),
+                []
+            );
             world.restart();
-            assert_eq!(world.told(RetryIdentity::None, bobs(0)).0, OUTDATED);
-            let other = world.told(RetryIdentity::None, job("other=1u8", 0)).0;
+            assert_eq!(
+                world.execute_with_events(RetryIdentity::None, bobs(0)).0,
+                OUTDATED
+            );
+            let other = world
+                .execute_with_events(RetryIdentity::None, job("other=1u8", 0))
+                .0;
             assert!(matches!(other, Answer::Granted(_)) && world.has_work());
             let (answer, mut events) = world.decide(RetryIdentity::None, &later);
             events.extend(world.finish_work());

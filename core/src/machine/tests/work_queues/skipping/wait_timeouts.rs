@@ -16,14 +16,14 @@ fn searching(expiry_batch: usize, workers: u128) -> (World, Vec<TicketId>) {
         ..Limits::default()
     });
     world.principal = "";
-    world.limit("per-tenant", "tenant", 0);
+    world.set_limit("per-tenant", "tenant", 0);
     let tickets = (0..workers).map(|n| world.queued(key(n), short_wait()).0);
     let tickets = tickets.collect();
     world.push_unwanted(0..20);
     for n in 0..2 {
         world.run(&push_to(&format!(r#"host="up", tenant={n}u8"#), 0));
     }
-    world.ask(RetryIdentity::None, set("per-tenant", "tenant", Some(1)));
+    world.execute(RetryIdentity::None, set("per-tenant", "tenant", Some(1)));
     assert!(world.has_work());
     (world, tickets)
 }
@@ -32,21 +32,21 @@ fn searching(expiry_batch: usize, workers: u128) -> (World, Vec<TicketId>) {
 fn workers_whose_wait_ends_during_their_search_get_what_it_finds() {
     for (expiry_batch, gap_ms) in [(1, 1), (2, 7), (256, 50)] {
         let (mut world, workers) = searching(expiry_batch, 3);
-        let mut events = world.pass(WAIT_MS);
+        let mut events = world.advance(WAIT_MS);
         world.restart();
         let mut confirmed = 0;
         for _ in 0..200 {
-            events.extend(world.pass(gap_ms));
+            events.extend(world.advance(gap_ms));
             while let Some(&ticket) = offers(&events).get(confirmed) {
                 events.extend(
                     world
-                        .told(RetryIdentity::None, Operation::Confirm { ticket })
+                        .execute_with_events(RetryIdentity::None, Operation::Confirm { ticket })
                         .1,
                 );
                 confirmed += 1;
             }
         }
-        let (mut ended, no_item) = (ends(&events), Answer::Refused(Refusal::NoItem));
+        let (mut ended, no_item) = (ended_tickets(&events), Answer::Refused(Refusal::NoItem));
         assert_eq!(offers(&events), workers[..2], "{expiry_batch}");
         ended.retain(|(_, answer)| *answer == no_item);
         assert_eq!(ended, [(workers[2], no_item)]);
@@ -57,6 +57,6 @@ fn workers_whose_wait_ends_during_their_search_get_what_it_finds() {
 fn a_retry_is_not_told_of_the_end_of_a_wait_that_goes_on() {
     let (mut world, workers) = searching(1, 4);
     world.ms += WAIT_MS;
-    let (answer, _) = world.told(key(3), short_wait());
+    let (answer, _) = world.execute_with_events(key(3), short_wait());
     assert!(matches!(answer, Answer::Queued { ticket, .. } if ticket == workers[3]));
 }

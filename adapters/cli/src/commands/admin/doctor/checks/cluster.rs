@@ -1,12 +1,12 @@
 //! Checks what the servers have in common: the configuration, the time and the locks.
 
-use super::{Check, ClusterFindings, Severity, alike, values_by_server};
+use super::{Check, ClusterFindings, Severity, format_server_groups, group_servers_by};
 use crate::commands::admin::doctor::collect::{
     ReportedLock, ReportedMember, ReportedUser, ReportedZone,
 };
 use crate::connect::cluster_status::ClusterState;
-use crate::output::print::{at_most, millis, time};
-use tenure_core::base::values::{Address, quoted};
+use crate::output::print::{format_duration, format_rounded_up, to_millis};
+use tenure_core::base::values::{Address, shell_quote};
 use tenure_server::console::shell_quote;
 
 const GROUP: &str = "configuration";
@@ -18,39 +18,39 @@ const QUOTA_PERCENT: u64 = 90;
 /// How long a lock without a timeout may be held without a warning while others wait for it.
 const STUCK_MS: u64 = 600_000;
 
-pub(super) fn judge(found: &ClusterFindings) -> Vec<Check> {
-    let mut checks = vec![configuration(&found.servers)];
-    checks.extend(found.config.members.iter().flat_map(addresses));
-    checks.extend(found.moved.iter().map(moved));
-    checks.extend(zones(&found.config.zones));
-    checks.extend(found.locks.iter().filter_map(stuck));
-    checks.extend(api_keys(&found.users));
-    checks.extend(clocks(found));
+pub(super) fn run_checks(found: &ClusterFindings) -> Vec<Check> {
+    let mut checks = vec![check_config_versions(&found.servers)];
+    checks.extend(found.config.members.iter().flat_map(check_member_addresses));
+    checks.extend(found.moved.iter().map(moved_server_finding));
+    checks.extend(check_zones(&found.config.zones));
+    checks.extend(found.locks.iter().filter_map(check_stuck_lock));
+    checks.extend(check_api_key_expiry(&found.users));
+    checks.extend(check_clock_skew(found));
     checks
 }
 
 /// Compares the shared configuration by the number of its last change and its hash.
-fn configuration(servers: &ClusterState) -> Check {
-    let said = alike(servers, |status| (status.change, status.hash.clone()));
-    let changes = alike(servers, |status| status.change);
-    let all = values_by_server(&said, |(change, hash)| format!("change {change} {hash}"));
+fn check_config_versions(servers: &ClusterState) -> Check {
+    let said = group_servers_by(servers, |status| (status.change, status.hash.clone()));
+    let changes = group_servers_by(servers, |status| status.change);
+    let all = format_server_groups(&said, |(change, hash)| format!("change {change} {hash}"));
     if said.len() <= 1 {
         Check::good(GROUP, format!("all servers have the same: {all}"))
     } else if said.len() > changes.len() {
-        Check::wrong(GROUP, "the servers have different histories of one cluster")
-            .cause(all)
-            .fix("a data directory was copied or restored: remove the server that differs from the others, and its data \
+        Check::error(GROUP, "the servers have different histories of one cluster")
+            .with_cause(all)
+            .with_fix("a data directory was copied or restored: remove the server that differs from the others, and its data \
                   (docs/OPERATING.md, Disk images)")
     } else {
         Check::warning(GROUP, "some servers have an older configuration")
-            .cause(all)
-            .fix("run this again in a few seconds; if it persists, check the network of the servers that stay behind")
+            .with_cause(all)
+            .with_fix("run this again in a few seconds; if it persists, check the network of the servers that stay behind")
     }
 }
 
 /// Results for addresses of a member that are invalid. Servers of an earlier version accepted any
 /// text.
-fn addresses(member: &ReportedMember) -> impl Iterator<Item = Check> {
+fn check_member_addresses(member: &ReportedMember) -> impl Iterator<Item = Check> {
     let id = member.id;
     let all = [
         ("peer", &member.peer),
@@ -62,27 +62,37 @@ fn addresses(member: &ReportedMember) -> impl Iterator<Item = Check> {
         let error = Address::parse(address).err()?.to_string();
         let what = format!("the {kind} address of server {id} is invalid: {address:?}");
         let fix = format!("tenure member set {id} {kind}=HOST:PORT");
-        Some(Check::wrong(GROUP, what).cause(error).fix(fix))
+        Some(Check::error(GROUP, what).with_cause(error).with_fix(fix))
     })
 }
 
-fn moved((id, configured, own): &(u64, String, String)) -> Check {
+fn moved_server_finding((id, configured, own): &(u64, String, String)) -> Check {
     let what = format!(
         "server {id} listens for other servers at {own}, but is configured as {configured}"
     );
     Check::warning(GROUP, what)
-        .cause("it has moved, or its address is wrong: unless that address is forwarded, a server that starts does not find it")
-        .fix(format!("tenure member set {id} peer={own}"))
+        .with_cause("it has moved, or its address is wrong: unless that address is forwarded, a server that starts does not find it")
+        .with_fix(format!("tenure member set {id} peer={own}"))
 }
 
-fn zones(zones: &[ReportedZone]) -> Vec<Check> {
+fn check_zones(zones: &[ReportedZone]) -> Vec<Check> {
     let mut checks = Vec::new();
     for zone in zones {
-        checks.extend(closed(zone));
+        checks.extend(check_closed_zone(zone));
         let used = &zone.used;
-        checks.extend(quota(&zone.name, "locks", used.locks, zone.locks));
-        checks.extend(quota(&zone.name, "tickets", used.tickets, zone.tickets));
-        checks.extend(quota(&zone.name, "sessions", used.sessions, zone.sessions));
+        checks.extend(check_quota(&zone.name, "locks", used.locks, zone.locks));
+        checks.extend(check_quota(
+            &zone.name,
+            "tickets",
+            used.tickets,
+            zone.tickets,
+        ));
+        checks.extend(check_quota(
+            &zone.name,
+            "sessions",
+            used.sessions,
+            zone.sessions,
+        ));
     }
     if checks.is_empty() && !zones.is_empty() {
         checks.push(Check::good("zones", "all are open, and below their quotas"));
@@ -90,7 +100,7 @@ fn zones(zones: &[ReportedZone]) -> Vec<Check> {
     checks
 }
 
-fn closed(zone: &ReportedZone) -> Option<Check> {
+fn check_closed_zone(zone: &ReportedZone) -> Option<Check> {
     let (name, state) = (&zone.name, zone.state.as_deref()?);
     let why = match state {
         "draining" => {
@@ -100,10 +110,10 @@ fn closed(zone: &ReportedZone) -> Option<Check> {
     };
     let what = format!("zone {name} grants no new locks: it is {state}");
     let fix = format!("tenure zone {name} state=open");
-    Some(Check::wrong("zones", what).cause(why).fix(fix))
+    Some(Check::error("zones", what).with_cause(why).with_fix(fix))
 }
 
-fn quota(name: &str, kind: &str, used: u64, max: Option<u64>) -> Option<Check> {
+fn check_quota(name: &str, kind: &str, used: u64, max: Option<u64>) -> Option<Check> {
     let max = max?;
     let (state, left) = match used {
         used if used >= max => (Severity::Wrong, "is used up"),
@@ -120,40 +130,43 @@ fn quota(name: &str, kind: &str, used: u64, max: Option<u64>) -> Option<Check> {
     let check = Check::new(state, "zones", what);
     Some(
         check
-            .cause("requests beyond the quota are refused")
-            .fix(fix),
+            .with_cause("requests beyond the quota are refused")
+            .with_fix(fix),
     )
 }
 
 /// The result for a lock whose holder need not renew it. If the holder dies, the lock stays held.
-fn stuck(lock: &ReportedLock) -> Option<Check> {
+fn check_stuck_lock(lock: &ReportedLock) -> Option<Check> {
     let holder = lock.holders.first()?;
     let is_endless = holder.remaining_ms.is_none() && holder.session.is_none();
     let is_stuck = is_endless && lock.waiting > 0 && holder.held_ms > STUCK_MS;
     let (name, waiting, fence) = (&lock.lock, lock.waiting, holder.fence);
-    let (holder_name, since) = (&holder.holder, time(holder.held_ms));
+    let (holder_name, since) = (&holder.holder, format_duration(holder.held_ms));
     is_stuck.then(|| {
-        let word = shell_quote::word(name);
+        let word = shell_quote::quote(name);
         let what = format!("{waiting} clients wait for {name}, which {holder_name} has held for {since}");
         Check::warning("locks", what)
-            .cause("it has no ttl: if its holder is dead, the lock is never released")
-            .fix(format!("check whether the holder still runs; if not: tenure force-unlock {word} --fence {fence} --reason 'the holder is gone'"))
+            .with_cause("it has no ttl: if its holder is dead, the lock is never released")
+            .with_fix(format!("check whether the holder still runs; if not: tenure force-unlock {word} --fence {fence} --reason 'the holder is gone'"))
     })
 }
 
 /// Results for API keys that expire soon. A client whose key has expired gets no more locks, and
 /// loses those that it has.
-fn api_keys(users: &[ReportedUser]) -> Vec<Check> {
+fn check_api_key_expiry(users: &[ReportedUser]) -> Vec<Check> {
     let mut checks = Vec::new();
     for ReportedUser { user, api_keys } in users {
         let ending = api_keys.iter().filter(|key| key.ends_soon);
         for key in ending {
-            let what = format!("an API key of {user} expires in {}", days(key.remaining_ms));
-            let user = quoted(user);
+            let what = format!(
+                "an API key of {user} expires in {}",
+                format_days(key.remaining_ms)
+            );
+            let user = shell_quote(user);
             let why = "after that, the servers refuse the clients that use it";
             let fix =
                 format!("run `tenure user key {user}`, and give the new key to those clients");
-            checks.push(Check::warning("users", what).cause(why).fix(fix));
+            checks.push(Check::warning("users", what).with_cause(why).with_fix(fix));
         }
     }
     let mut keys = users.iter().flat_map(|user| &user.api_keys);
@@ -163,30 +176,36 @@ fn api_keys(users: &[ReportedUser]) -> Vec<Check> {
     checks
 }
 
-fn days(millis: u64) -> String {
+fn format_days(millis: u64) -> String {
     match millis / 86_400_000 {
-        0 | 1 => time(millis),
+        0 | 1 => format_duration(millis),
         days => format!("{days} days"),
     }
 }
 
 /// Compares the clocks. Servers answer at different moments of the collection, so a difference up
 /// to its duration is ignored. A single clock cannot be compared.
-pub(super) fn clocks(found: &ClusterFindings) -> Option<Check> {
-    let clocks = found.servers.up().map(|(id, status)| (status.clock_ms, id));
+pub(super) fn check_clock_skew(found: &ClusterFindings) -> Option<Check> {
+    let clocks = found
+        .servers
+        .up_servers()
+        .map(|(id, status)| (status.clock_ms, id));
     let mut clocks: Vec<(u64, u64)> = clocks.collect();
     clocks.sort_unstable();
     let [(late_ms, late), .., (early_ms, early)] = clocks[..] else {
         return None;
     };
-    let (differ, took) = (early_ms - late_ms, millis(found.took));
+    let (differ, took) = (early_ms - late_ms, to_millis(found.took));
     let apart = differ.saturating_sub(took);
     if apart <= CLOCKS_APART_MS {
-        let what = format!("they differ by at most {}", at_most(differ + took));
+        let what = format!(
+            "they differ by at most {}",
+            format_rounded_up(differ + took)
+        );
         return Some(Check::good("clocks", what));
     }
     // Of three clocks, the one that differs is wrong. Of two, either may be wrong.
-    let (middle, apart) = (clocks[clocks.len() / 2].0, time(apart));
+    let (middle, apart) = (clocks[clocks.len() / 2].0, format_duration(apart));
     let what = if clocks.len() == 2 {
         format!("server {early} is {apart} ahead of server {late}")
     } else if early_ms - middle > middle - late_ms {
@@ -197,5 +216,5 @@ pub(super) fn clocks(found: &ClusterFindings) -> Option<Check> {
     let why =
         "no lock expires early because of this, but the times in their logs can't be compared";
     let fix = "check chrony or ntpd on that machine: `chronyc tracking`, `timedatectl`";
-    Some(Check::warning("clocks", what).cause(why).fix(fix))
+    Some(Check::warning("clocks", what).with_cause(why).with_fix(fix))
 }

@@ -1,9 +1,9 @@
 //! Checks whether the servers have a majority, and whether they would still have one if another
 //! server failed.
 
-use super::{Check, ClusterFindings, QUORUM_ONLY, alike};
+use super::{Check, ClusterFindings, QUORUM_ONLY, group_servers_by};
 use crate::connect::cluster_status::{ClusterState, ReportedServer, ReportedStatus};
-use crate::output::print::{joined, time};
+use crate::output::print::{format_duration, join_with};
 
 const GROUP: &str = "quorum";
 /// How many entries a server may lag. It is more than are decided during the collection.
@@ -13,32 +13,32 @@ const ELECTIONS_MAX: u64 = 5;
 /// More elections than that are a problem if they are more frequent than this.
 const ELECTION_EVERY_MS: u64 = 3_600_000;
 
-pub(super) fn judge(found: &ClusterFindings) -> Vec<Check> {
-    let mut checks = vec![leader(found), majority(found)];
-    checks.extend(elections(&found.servers));
-    checks.extend(behind(&found.servers));
+pub(super) fn run_checks(found: &ClusterFindings) -> Vec<Check> {
+    let mut checks = vec![check_leader(found), check_majority(found)];
+    checks.extend(check_election_rate(&found.servers));
+    checks.extend(check_lagging_servers(&found.servers));
     checks
 }
 
-fn leader(found: &ClusterFindings) -> Check {
+fn check_leader(found: &ClusterFindings) -> Check {
     let servers = &found.servers;
-    let said = alike(servers, |status| status.leader);
-    let joining: Vec<String> = found.joining().map(|id| id.to_string()).collect();
+    let said = group_servers_by(servers, |status| status.leader);
+    let joining: Vec<String> = found.joining_servers().map(|id| id.to_string()).collect();
     let lost = said.get(&None).into_iter().flatten();
-    let lost = joined(lost.filter(|id| !joining.contains(id)), ", ");
+    let lost = join_with(lost.filter(|id| !joining.contains(id)), ", ");
     match servers.leader() {
         Some(leader) if lost.is_empty() => {
             Check::good(GROUP, format!("server {leader} leads, and all servers follow it"))
         }
-        Some(leader) => Check::wrong(GROUP, format!("server {lost} knows no leader, but server {leader} leads"))
-            .cause("it is disconnected from a majority of the servers")
-            .fix("check the network between their peer addresses, which `tenure member ls` shows"),
-        None if said.len() <= 1 => Check::wrong(GROUP, "no server leads")
-            .cause("no majority of the servers is connected, or an election is running")
-            .fix("start and connect a majority of the servers; an election takes less than a second"),
-        None => Check::wrong(GROUP, "the servers report different leaders")
-            .cause("an election is running, or the network between them is cut")
-            .fix("run this again in a few seconds; if it persists, check the network between their peer addresses"),
+        Some(leader) => Check::error(GROUP, format!("server {lost} knows no leader, but server {leader} leads"))
+            .with_cause("it is disconnected from a majority of the servers")
+            .with_fix("check the network between their peer addresses, which `tenure member ls` shows"),
+        None if said.len() <= 1 => Check::error(GROUP, "no server leads")
+            .with_cause("no majority of the servers is connected, or an election is running")
+            .with_fix("start and connect a majority of the servers; an election takes less than a second"),
+        None => Check::error(GROUP, "the servers report different leaders")
+            .with_cause("an election is running, or the network between them is cut")
+            .with_fix("run this again in a few seconds; if it persists, check the network between their peer addresses"),
     }
 }
 
@@ -51,21 +51,21 @@ pub(super) fn count_voters(servers: &ClusterState) -> [usize; 3] {
     [up, all / 2 + 1, all]
 }
 
-fn majority(found: &ClusterFindings) -> Check {
+fn check_majority(found: &ClusterFindings) -> Check {
     let [up, needed, all] = count_voters(&found.servers);
-    let answering = found.servers.up().count();
+    let answering = found.servers.up_servers().count();
     if up < needed {
         let what = format!("{up} of {all} voters answer, and {needed} are needed");
-        return Check::wrong(GROUP, what)
-            .cause("without a majority no client can take, renew or release a lock")
-            .fix("start the servers that are down; they need only their data directories. If those are lost: tenure snapshot save --help");
+        return Check::error(GROUP, what)
+            .with_cause("without a majority no client can take, renew or release a lock")
+            .with_fix("start the servers that are down; they need only their data directories. If those are lost: tenure snapshot save --help");
     }
-    if found.lacks_members() {
+    if found.has_too_few_members() {
         let wanted = found.config.members_min;
         let what = format!("{answering} servers answer, and new locks need {wanted}");
-        return Check::wrong(GROUP, what)
-            .cause("the setting members_min requires them; renewals and releases still work")
-            .fix("start the servers that are down, or run `tenure config set members_min=0`");
+        return Check::error(GROUP, what)
+            .with_cause("the setting members_min requires them; renewals and releases still work")
+            .with_fix("start the servers that are down, or run `tenure config set members_min=0`");
     }
     let spare = match up - needed {
         0 => "no".to_owned(),
@@ -76,32 +76,35 @@ fn majority(found: &ClusterFindings) -> Check {
         return Check::good(GROUP, what);
     }
     Check::warning(GROUP, what)
-        .cause("some voters do not answer")
-        .fix("start the servers that are down before another one fails")
+        .with_cause("some voters do not answer")
+        .with_fix("start the servers that are down before another one fails")
 }
 
-fn elections(servers: &ClusterState) -> Option<Check> {
-    let won: u64 = servers.up().map(|(_, status)| status.elections_won).sum();
-    let longest = servers.most(|status| status.uptime_ms);
+fn check_election_rate(servers: &ClusterState) -> Option<Check> {
+    let won: u64 = servers
+        .up_servers()
+        .map(|(_, status)| status.elections_won)
+        .sum();
+    let longest = servers.max_reported(|status| status.uptime_ms);
     if won <= ELECTIONS_MAX || longest / won > ELECTION_EVERY_MS {
         return None;
     }
-    Some(Check::warning(GROUP, format!("{won} elections in {}", time(longest)))
-        .cause("the cluster often loses its leader: a disk or the network is slow, or a machine is paused")
-        .fix("check the sync times below, and the logs of the former leaders; after planned restarts there is nothing to do"))
+    Some(Check::warning(GROUP, format!("{won} elections in {}", format_duration(longest)))
+        .with_cause("the cluster often loses its leader: a disk or the network is slow, or a machine is paused")
+        .with_fix("check the sync times below, and the logs of the former leaders; after planned restarts there is nothing to do"))
 }
 
-fn behind(servers: &ClusterState) -> Vec<Check> {
-    let newest = servers.most(|status| status.decided);
+fn check_lagging_servers(servers: &ClusterState) -> Vec<Check> {
+    let newest = servers.max_reported(|status| status.decided);
     let lags = |(id, status): (u64, &ReportedStatus)| {
         let lag = newest.saturating_sub(status.applied);
         (lag > BEHIND_MAX).then(|| {
             Check::warning("log", format!("server {id} is {lag} entries behind"))
-                .cause("it is catching up, or is too slow to keep up")
-                .fix("run this again: if the number grows, check the disk and the CPU load of that machine")
+                .with_cause("it is catching up, or is too slow to keep up")
+                .with_fix("run this again: if the number grows, check the disk and the CPU load of that machine")
         })
     };
-    let mut checks: Vec<_> = servers.up().filter_map(lags).collect();
+    let mut checks: Vec<_> = servers.up_servers().filter_map(lags).collect();
     if checks.is_empty() && newest > 0 {
         checks.push(Check::good("log", "all servers are up to date"));
     }

@@ -1,6 +1,6 @@
 //! Checks each server.
 
-use super::{Check, ClusterFindings, alike, quorum, token_keys, values_by_server};
+use super::{Check, ClusterFindings, format_server_groups, group_servers_by, quorum, token_keys};
 use crate::connect::cluster_status::{ClusterState, ReportedServer, ReportedStatus};
 use tenure_core::base::limits::ELECTION_TIMEOUT;
 
@@ -8,22 +8,26 @@ const GROUP: &str = "servers";
 /// The minimum number of connections. If a server supports fewer, its limit for open files is low.
 const CONNECTIONS_MIN: u64 = 1_000;
 
-pub(super) fn judge(found: &ClusterFindings) -> Vec<Check> {
+pub(super) fn run_checks(found: &ClusterFindings) -> Vec<Check> {
     let servers = &found.servers;
     let count = servers.servers.len();
     let all_answer = Check::good(GROUP, format!("{count} of {count} answer"));
     let [up, needed, _] = quorum::count_voters(servers);
-    let mut checks = all_answer.unless(servers.down().map(|down| silent(down, up >= needed)));
-    checks.extend(versions(servers));
-    checks.extend(token_keys::judge(servers));
-    checks.extend(rounds(servers));
+    let mut checks = all_answer.unless_problems(
+        servers
+            .down_servers()
+            .map(|down| diagnose_down_server(down, up >= needed)),
+    );
+    checks.extend(check_versions(servers));
+    checks.extend(token_keys::run_checks(servers));
+    checks.extend(check_slow_rounds(servers));
     let drains = found.config.members.iter().filter(|member| member.drains);
-    checks.extend(drains.map(|member| drained(member.id)));
-    checks.extend(found.joining().map(joining));
+    checks.extend(drains.map(|member| drained_warning(member.id)));
+    checks.extend(found.joining_servers().map(joining_warning));
     for server in &servers.servers {
         if let Some(status) = &server.status {
-            checks.extend(problems(found, server.id, status));
-            checks.extend(faults(server.id, status));
+            checks.extend(check_running_server(found, server.id, status));
+            checks.extend(check_faults(server.id, status));
         }
     }
     checks
@@ -31,12 +35,12 @@ pub(super) fn judge(found: &ClusterFindings) -> Vec<Check> {
 
 /// The result for a server that does not answer. The error shows the likely cause. Members can be
 /// changed only with a majority.
-fn silent((server, error): (&ReportedServer, &str), has_majority: bool) -> Check {
+fn diagnose_down_server((server, error): (&ReportedServer, &str), has_majority: bool) -> Check {
     let id = server.id;
     let error_has = |words: &[&str]| words.iter().any(|word| error.contains(word));
     let down = |cause: &str| {
-        Check::wrong(GROUP, format!("server {id} does not answer"))
-            .cause(format!("{cause} ({}: {error})", server.http))
+        Check::error(GROUP, format!("server {id} does not answer"))
+            .with_cause(format!("{cause} ({}: {error})", server.http))
     };
     let (if_lost, when) = match has_majority {
         true => (
@@ -51,36 +55,36 @@ fn silent((server, error): (&ReportedServer, &str), has_majority: bool) -> Check
     let set_http = format!("tenure member set {id} http=HOST:PORT{when}");
     if error_has(&["refused"]) {
         down("no program listens there")
-            .fix(format!("start it; its log says why it ended. {if_lost}"))
+            .with_fix(format!("start it; its log says why it ended. {if_lost}"))
     } else if error_has(&["no answer", "timed out"]) {
-        down("its process hangs, or its machine or the network to it is down").fix(format!(
+        down("its process hangs, or its machine or the network to it is down").with_fix(format!(
             "check that machine: is it up, does the process run, does a firewall drop packets? {if_lost}"
         ))
     } else if error_has(&["lookup", "not known", "resolve"]) {
         let fix = format!("correct the name in DNS, or the address: {set_http}");
-        down("the host name can't be resolved").fix(fix)
+        down("the host name can't be resolved").with_fix(fix)
     } else if error_has(&["another cluster"]) {
-        down("a server of another cluster listens there").fix(format!(
+        down("a server of another cluster listens there").with_fix(format!(
             "if that cluster was restored from this one, stop this one. Otherwise correct the address: {set_http}"
         ))
     } else if error_has(&["answers at its address"]) {
-        down("another member listens there").fix(format!(
+        down("another member listens there").with_fix(format!(
             "if that member has replaced it: tenure member remove {id}{when}. Otherwise correct the address: {set_http}"
         ))
     } else if error_has(&["no HTTP"]) {
-        down("another program listens there").fix(format!("correct the address: {set_http}"))
+        down("another program listens there").with_fix(format!("correct the address: {set_http}"))
     } else {
-        down("it runs, but does not serve").fix("check its log, which says what it waits for")
+        down("it runs, but does not serve").with_fix("check its log, which says what it waits for")
     }
 }
 
-fn versions(servers: &ClusterState) -> Option<Check> {
-    let said = alike(servers, |status| match status.program_level {
+fn check_versions(servers: &ClusterState) -> Option<Check> {
+    let said = group_servers_by(servers, |status| match status.program_level {
         Some(level) => format!("{} (level {level})", status.version),
         None => status.version.clone(),
     });
-    let used = servers.most(|status| status.level.unwrap_or_default());
-    let known = servers.most(|status| status.program_level.unwrap_or_default());
+    let used = servers.max_reported(|status| status.level.unwrap_or_default());
+    let known = servers.max_reported(|status| status.program_level.unwrap_or_default());
     let in_use = match used {
         0 => String::new(),
         level => format!("; the cluster uses level {level}"),
@@ -88,21 +92,21 @@ fn versions(servers: &ClusterState) -> Option<Check> {
     let version = said.keys().next()?;
     Some(if said.len() > 1 {
         Check::warning(GROUP, "the servers run different versions")
-            .cause(values_by_server(&said, Clone::clone) + &in_use)
-            .fix("finish the upgrade, one server after the other")
+            .with_cause(format_server_groups(&said, Clone::clone) + &in_use)
+            .with_fix("finish the upgrade, one server after the other")
     } else if (1..known).contains(&used) {
         Check::warning(GROUP, format!("the cluster still uses level {used}"))
-            .cause(format!("the servers that answer run {version}, but the level rises only when all members do"))
-            .fix("start and upgrade the other members, or remove them; if there are none, run this again in a few seconds")
+            .with_cause(format!("the servers that answer run {version}, but the level rises only when all members do"))
+            .with_fix("start and upgrade the other members, or remove them; if there are none, run this again in a few seconds")
     } else {
         Check::good(GROUP, format!("one version: {version}{in_use}"))
     })
 }
 
 /// The longest rounds of the servers' loops.
-fn rounds(servers: &ClusterState) -> Vec<Check> {
+fn check_slow_rounds(servers: &ClusterState) -> Vec<Check> {
     let all = || {
-        let up = servers.up();
+        let up = servers.up_servers();
         up.filter_map(|(id, status)| Some((id, status.longest_round_ms?)))
     };
     let Some(longest) = all().map(|(_, ms)| ms).reduce(f64::max) else {
@@ -111,58 +115,60 @@ fn rounds(servers: &ClusterState) -> Vec<Check> {
     let too_long = all().filter(|(_, ms)| ms / 1000.0 >= ELECTION_TIMEOUT.as_secs_f64());
     let too_long = too_long.map(|(id, ms)| {
         Check::warning(GROUP, format!("server {id} answered nothing for {ms:.0} ms in the last two minutes"))
-            .cause("one iteration of its main loop took that long; on the leader, this causes an election")
-            .fix("check that its machine has a free core, does not swap, and has no CPU limit that throttles it")
+            .with_cause("one iteration of its main loop took that long; on the leader, this causes an election")
+            .with_fix("check that its machine has a free core, does not swap, and has no CPU limit that throttles it")
     });
     let good = format!("the longest recent round of a server took {longest:.1} ms");
-    Check::good(GROUP, good).unless(too_long)
+    Check::good(GROUP, good).unless_problems(too_long)
 }
 
-fn drained(id: u64) -> Check {
+fn drained_warning(id: u64) -> Check {
     Check::warning(GROUP, format!("server {id} is draining"))
-        .cause("an operator ran `tenure member drain`: it serves no clients, and does not lead")
-        .fix(format!("after the maintenance: tenure member undrain {id}"))
+        .with_cause(
+            "an operator ran `tenure member drain`: it serves no clients, and does not lead",
+        )
+        .with_fix(format!("after the maintenance: tenure member undrain {id}"))
 }
 
-fn joining(id: u64) -> Check {
+fn joining_warning(id: u64) -> Check {
     let what = format!("server {id} waits for an operator's approval");
     Check::warning(GROUP, what)
-        .cause("its invitation requires it (approve=true); until then the other servers do not connect to it")
-        .fix(format!("run `tenure member approve {id}`, or `tenure member remove {id}` if you do not know this server"))
+        .with_cause("its invitation requires it (approve=true); until then the other servers do not connect to it")
+        .with_fix(format!("run `tenure member approve {id}`, or `tenure member remove {id}` if you do not know this server"))
 }
 
 /// The problems of a server that answers.
-fn problems(found: &ClusterFindings, id: u64, status: &ReportedStatus) -> Vec<Check> {
+fn check_running_server(found: &ClusterFindings, id: u64, status: &ReportedStatus) -> Vec<Check> {
     let mut checks = Vec::new();
     let mut members = found.config.members.iter();
     let drains = members.any(|member| member.id == id && member.drains);
     // Other checks report these causes.
-    let is_known = status.disk.full || found.lacks_members() || drains;
+    let is_known = status.disk.full || found.has_too_few_members() || drains;
     if let Some(why) = status.refuses.as_ref().filter(|_| !is_known) {
         let what = format!("server {id} grants no new locks");
         let fix = "run this again in a few seconds; if it persists, check the server's log";
-        checks.push(Check::wrong(GROUP, what).cause(why).fix(fix));
+        checks.push(Check::error(GROUP, what).with_cause(why).with_fix(fix));
     }
     if let max @ 1..CONNECTIONS_MIN = status.connections_max {
         let what = format!("server {id} accepts only {max} connections of each kind");
         let why = "its limit for open files is low";
         let fix = "raise the limit (systemd: LimitNOFILE=65536, shell: `ulimit -Hn`), and restart the server";
-        checks.push(Check::warning(GROUP, what).cause(why).fix(fix));
+        checks.push(Check::warning(GROUP, what).with_cause(why).with_fix(fix));
     }
     if let Some(remaining_ms) = status.certificate_remaining_ms {
         let days = remaining_ms / (24 * 3_600_000);
         let what = format!("the certificate of server {id} expires in {days} days");
         let why = "browsers and other clients that check it will refuse the server";
         let fix = "renew tls.crt and tls.key in the folder that `tls` names in the server's configuration";
-        checks.push(Check::warning(GROUP, what).cause(why).fix(fix));
+        checks.push(Check::warning(GROUP, what).with_cause(why).with_fix(fix));
     }
     checks
 }
 
-fn faults(id: u64, status: &ReportedStatus) -> Vec<Check> {
+fn check_faults(id: u64, status: &ReportedStatus) -> Vec<Check> {
     let fault = |count: u64, what: &str, cause: &str, fix: &str| {
         let what = format!("server {id} {what}, {count} times since its start");
-        (count > 0).then(|| Check::warning(GROUP, what).cause(cause).fix(fix))
+        (count > 0).then(|| Check::warning(GROUP, what).with_cause(cause).with_fix(fix))
     };
     let all = [
         fault(
@@ -189,13 +195,13 @@ fn faults(id: u64, status: &ReportedStatus) -> Vec<Check> {
 
 impl ClusterFindings {
     /// Servers that have joined and wait for approval.
-    pub(super) fn joining(&self) -> impl Iterator<Item = u64> {
+    pub(super) fn joining_servers(&self) -> impl Iterator<Item = u64> {
         let members = self.config.members.iter();
         members.filter_map(|member| member.next["ask"].is_string().then_some(member.id))
     }
 
     /// Whether new locks are refused because too few servers hear each other.
-    pub(super) fn lacks_members(&self) -> bool {
-        (self.servers.up().count() as u64) < self.config.members_min
+    pub(super) fn has_too_few_members(&self) -> bool {
+        (self.servers.up_servers().count() as u64) < self.config.members_min
     }
 }

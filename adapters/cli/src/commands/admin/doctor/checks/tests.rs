@@ -1,11 +1,11 @@
-use super::{ClusterFindings, judge};
+use super::{ClusterFindings, run_checks};
 use crate::commands::admin::doctor::{Check, Severity};
 use crate::connect::cluster_status::ClusterState;
 use serde_json::{Value, json};
 use std::time::Duration;
 
 /// Three servers without problems, and their shared data.
-fn well() -> Value {
+fn healthy_reports() -> Value {
     let server = |id: u64| {
         json!({
             "id": id, "http": format!("h{id}:7600"), "location": "", "role": "voter",
@@ -40,8 +40,8 @@ fn holder(held_ms: u64, remaining_ms: Option<u64>) -> Value {
 fn checks(reports: &Value) -> Vec<Check> {
     let of = |name: &str| reports[name].clone();
     let servers = json!({ "servers": of("servers") });
-    judge(&ClusterFindings {
-        servers: ClusterState::merged(vec![
+    run_checks(&ClusterFindings {
+        servers: ClusterState::merge(vec![
             serde_json::from_value(servers).expect("they are servers"),
         ]),
         took: Duration::from_millis(20),
@@ -53,7 +53,7 @@ fn checks(reports: &Value) -> Vec<Check> {
 }
 
 /// The results without those that report no problem.
-fn found(reports: &Value) -> Vec<Check> {
+fn problems(reports: &Value) -> Vec<Check> {
     let checks = checks(reports).into_iter();
     checks
         .filter(|check| check.state != Severity::Good)
@@ -62,8 +62,8 @@ fn found(reports: &Value) -> Vec<Check> {
 
 #[test]
 fn a_healthy_cluster_is_reported_as_healthy() {
-    assert_eq!(found(&well()), []);
-    let good: Vec<String> = checks(&well())
+    assert_eq!(problems(&healthy_reports()), []);
+    let good: Vec<String> = checks(&healthy_reports())
         .into_iter()
         .map(|check| check.what)
         .collect();
@@ -85,7 +85,7 @@ type Fault = (
 );
 
 /// A server that only returns this error.
-fn down(error: &str) -> Value {
+fn down_server(error: &str) -> Value {
     json!({ "id": 2, "http": "h2:7600", "role": "voter", "error": error })
 }
 
@@ -96,16 +96,16 @@ fn faults() -> Vec<Fault> {
     let used = |locks: u64| json!({ "locks": locks, "tickets": 0, "sessions": 0 });
     let asks = json!({ "id": 3, "peer": "h3:7602", "next": { "ask": "voter" } });
     vec![
-        ("/servers/1", down("Connection refused (os error 111)"), Wrong, "server 2 does not answer", "no program listens", "start it"),
-        ("/servers/1", down("no answer within 1 s"), Wrong, "server 2 does not answer", "hangs", "firewall"),
-        ("/servers/1", down("failed to lookup address information"), Wrong, "server 2 does not answer", "can't be resolved", "member set 2 http="),
-        ("/servers/1", down("the answer is no HTTP with JSON in it"), Wrong, "server 2 does not answer", "another program", "member set 2 http="),
-        ("/servers/1", down("503 it waits for server 3"), Wrong, "server 2 does not answer", "it waits for server 3", "log"),
+        ("/servers/1", down_server("Connection refused (os error 111)"), Wrong, "server 2 does not answer", "no program listens", "start it"),
+        ("/servers/1", down_server("no answer within 1 s"), Wrong, "server 2 does not answer", "hangs", "firewall"),
+        ("/servers/1", down_server("failed to lookup address information"), Wrong, "server 2 does not answer", "can't be resolved", "member set 2 http="),
+        ("/servers/1", down_server("the answer is no HTTP with JSON in it"), Wrong, "server 2 does not answer", "another program", "member set 2 http="),
+        ("/servers/1", down_server("503 it waits for server 3"), Wrong, "server 2 does not answer", "it waits for server 3", "log"),
         ("/servers/2/status/id", json!(1), Wrong, "server 3 does not answer", "h3:7600: server 1 answers at its address", "member remove 3"),
         ("/servers/2/status/version", json!("0.2.0"), Warning, "the servers run different versions", "0.2.0 (level 3): server 3", "finish the upgrade"),
         ("/servers/2/status/program_level", json!(null), Warning, "the servers run different versions", "0.1.0: server 3", "finish the upgrade"),
         ("/servers/2/status/level", json!(2), Warning, "the cluster still uses level 2", "all members", "upgrade the other members"),
-        ("/servers/1", down("it belongs to another cluster, ab"), Wrong, "server 2 does not answer", "another cluster", "restored"),
+        ("/servers/1", down_server("it belongs to another cluster, ab"), Wrong, "server 2 does not answer", "another cluster", "restored"),
         ("/servers/2/status/token_key", json!("0ther"), Wrong, "server 3 has another token key", "refuses the tokens", "copy the token_key"),
         ("/config/members/1/drains", json!(true), Warning, "server 2 is draining", "operator", "member undrain 2"),
         ("/config/members/2", asks, Warning, "server 3 waits for an operator's approval", "invitation", "member approve 3"),
@@ -142,7 +142,7 @@ fn faults() -> Vec<Fault> {
 #[test]
 fn each_fault_is_named_with_its_cause_and_what_to_do() {
     for (place, value, state, what, why, act) in faults() {
-        let mut reports = well();
+        let mut reports = healthy_reports();
         match reports.pointer_mut(place) {
             Some(known) => *known = value,
             None => {
@@ -150,7 +150,7 @@ fn each_fault_is_named_with_its_cause_and_what_to_do() {
                 reports.pointer_mut(place).expect("it is there")[field] = value;
             }
         }
-        let found = found(&reports);
+        let found = problems(&reports);
         let first = found.first().unwrap_or_else(|| panic!("nothing: {what}"));
         assert_eq!(first.state, state, "{first:?}");
         assert!(first.what.starts_with(what), "{what}: {first:?}");
@@ -162,11 +162,15 @@ fn each_fault_is_named_with_its_cause_and_what_to_do() {
 #[test]
 fn a_replacement_is_advised_only_with_a_majority() {
     for error in ["Connection refused", "no answer within 1 s"] {
-        let mut reports = well();
-        reports["servers"][1] = down(error);
-        assert!(found(&reports)[0].act.ends_with("tenure member replace 2"));
+        let mut reports = healthy_reports();
+        reports["servers"][1] = down_server(error);
+        assert!(
+            problems(&reports)[0]
+                .act
+                .ends_with("tenure member replace 2")
+        );
         reports["servers"][2]["status"].take();
-        let advice = &found(&reports)[0].act;
+        let advice = &problems(&reports)[0].act;
         assert!(advice.ends_with("until a majority runs"), "{advice}");
     }
 }
@@ -174,20 +178,20 @@ fn a_replacement_is_advised_only_with_a_majority() {
 /// Any user chooses the name of a lock, and an operator pastes the command.
 #[test]
 fn the_name_of_a_stuck_lock_is_one_word_of_the_advised_command() {
-    let mut reports = well();
+    let mut reports = healthy_reports();
     reports["locks"][0]["lock"] = json!("a; $(b)");
     reports["locks"][0]["holders"][0] = holder(7_200_000, None);
-    let advice = &found(&reports)[0].act;
+    let advice = &problems(&reports)[0].act;
     assert!(advice.contains("unlock 'a; $(b)' --fence 17"), "{advice}");
 }
 
 /// The server that waits for approval hears no other server, so it knows no leader.
 #[test]
 fn a_server_that_waits_for_approval_is_no_network_fault() {
-    let mut reports = well();
+    let mut reports = healthy_reports();
     reports["config"]["members"][2]["next"] = json!({ "ask": "voter" });
     reports["servers"][2]["status"]["leader"] = Value::Null;
-    let found: Vec<String> = found(&reports)
+    let found: Vec<String> = problems(&reports)
         .into_iter()
         .map(|check| check.what)
         .collect();
@@ -198,7 +202,7 @@ fn a_server_that_waits_for_approval_is_no_network_fault() {
 #[test]
 fn a_server_that_is_cut_off_is_distinguished_from_a_cluster_without_a_leader() {
     let view = |down: &[usize]| {
-        let mut reports = json!({ "servers": well()["servers"] });
+        let mut reports = json!({ "servers": healthy_reports()["servers"] });
         for index in down {
             let server = &mut reports["servers"][*index];
             (server["status"], server["error"]) = (Value::Null, json!("no answer within 1 s"));
@@ -213,14 +217,14 @@ fn a_server_that_is_cut_off_is_distinguished_from_a_cluster_without_a_leader() {
     }
     let views = [alone, others].map(|view| serde_json::from_value(view).expect("it is one"));
     let found = ClusterFindings {
-        servers: ClusterState::merged(views.into()),
+        servers: ClusterState::merge(views.into()),
         took: Duration::from_secs(1),
         config: super::ReportedConfig::default(),
         locks: Vec::new(),
         moved: Vec::new(),
         users: Vec::new(),
     };
-    let bad = judge(&found).into_iter();
+    let bad = run_checks(&found).into_iter();
     let bad = bad.filter(|check| check.state != Severity::Good);
     let bad: Vec<String> = bad.map(|check| check.what).collect();
     assert_eq!(bad, ["server 1 knows no leader, but server 2 leads"]);
@@ -229,12 +233,12 @@ fn a_server_that_is_cut_off_is_distinguished_from_a_cluster_without_a_leader() {
 #[test]
 fn it_is_said_how_many_may_still_fail() {
     let without = |count: usize| {
-        let mut reports = well();
+        let mut reports = healthy_reports();
         for index in 0..count {
-            reports["servers"][index] = down("gone");
+            reports["servers"][index] = down_server("gone");
             reports["servers"][index]["id"] = json!(index + 1);
         }
-        let found = found(&reports).into_iter();
+        let found = problems(&reports).into_iter();
         found
             .map(|check| (check.state, check.what))
             .collect::<Vec<_>>()
@@ -250,7 +254,7 @@ fn it_is_said_how_many_may_still_fail() {
 /// A single clock cannot be compared.
 #[test]
 fn one_clock_agrees_with_itself() {
-    let mut reports = well();
+    let mut reports = healthy_reports();
     reports["servers"]
         .as_array_mut()
         .expect("it is a list")
@@ -261,7 +265,7 @@ fn one_clock_agrees_with_itself() {
 /// Such a server reports only the average duration of syncs, and not its token key.
 #[test]
 fn a_server_of_an_earlier_version_is_not_blamed_for_it() {
-    let mut reports = well();
+    let mut reports = healthy_reports();
     let status = reports["servers"][1]["status"]
         .as_object_mut()
         .expect("it is one");
@@ -274,7 +278,7 @@ fn a_server_of_an_earlier_version_is_not_blamed_for_it() {
     ] {
         status.remove(field);
     }
-    assert_eq!(found(&reports), []);
+    assert_eq!(problems(&reports), []);
 }
 
 #[test]
@@ -293,13 +297,13 @@ fn a_rotation_is_named_with_its_next_step_and_the_servers_that_missed_one() {
         ([new, swapped, swapped], vec![lacks(2), lacks(3)]),
         ([new; 3], vec![]),
     ] {
-        let mut reports = well();
+        let mut reports = healthy_reports();
         for (at, (token_key, rotation)) in keys.into_iter().enumerate() {
             let status = &mut reports["servers"][at]["status"];
             status["token_key"] = json!(token_key);
             status["rotation"] = json!(rotation);
         }
-        let named: Vec<String> = found(&reports)
+        let named: Vec<String> = problems(&reports)
             .into_iter()
             .map(|check| check.what)
             .collect();

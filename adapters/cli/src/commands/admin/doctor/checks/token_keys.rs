@@ -1,19 +1,19 @@
 //! Checks whether all servers have the same token key, and how far its rotation is.
 
-use super::{Check, alike};
+use super::{Check, group_servers_by};
 use crate::connect::cluster_status::{ClusterState, ReportedStatus};
 use std::cmp::Reverse;
 
 const GROUP: &str = "servers";
-/// The step after which the new key signs, as an index of [`steps`].
+/// The step after which the new key signs, as an index of [`rotation_step_ids`].
 const SWAPPED: usize = 2;
 
 /// Servers of an earlier version report no token key.
-pub(super) fn judge(servers: &ClusterState) -> Vec<Check> {
+pub(super) fn run_checks(servers: &ClusterState) -> Vec<Check> {
     let has_key = |(_, status): &(u64, &ReportedStatus)| !status.token_key.is_empty();
-    let up: Vec<_> = servers.up().filter(has_key).collect();
-    let Some(steps) = up.iter().find_map(|(_, status)| steps(status)) else {
-        return others(servers);
+    let up: Vec<_> = servers.up_servers().filter(has_key).collect();
+    let Some(steps) = up.iter().find_map(|(_, status)| rotation_step_ids(status)) else {
+        return check_differing_keys(servers);
     };
     let step_of = |(id, status): &(u64, &ReportedStatus)| {
         let step = steps.iter().position(|step| *step == status.token_key);
@@ -21,28 +21,30 @@ pub(super) fn judge(servers: &ClusterState) -> Vec<Check> {
     };
     // With a key of another rotation, the files have no order.
     let Some(taken) = up.iter().map(step_of).collect::<Option<Vec<_>>>() else {
-        return others(servers);
+        return check_differing_keys(servers);
     };
     let (newest, has_it) = taken.iter().copied().max().unwrap_or_default();
     let behind = taken.into_iter().filter(|(step, _)| *step < newest);
-    let behind: Vec<_> = behind.map(|(_, id)| lacks(id, has_it)).collect();
+    let behind: Vec<_> = behind
+        .map(|(_, id)| missing_key_error(id, has_it))
+        .collect();
     if !behind.is_empty() {
         return behind;
     }
     if newest == SWAPPED {
-        return vec![signs(
+        return vec![rotation_warning(
             up.iter().map(|(_, status)| status.older_tokens).collect(),
         )];
     }
     let what = "the token key is being rotated: all servers accept the new key";
     let why = "the old key is still used for signing, and gives full access";
     let fix = "run `tenure token-key --swap FILE`, and copy the file to every server";
-    vec![Check::warning(GROUP, what).cause(why).fix(fix)]
+    vec![Check::warning(GROUP, what).with_cause(why).with_fix(fix)]
 }
 
 /// The IDs that servers report after each step of the rotation of this server, from the old key
 /// alone to the new one alone.
-fn steps(status: &ReportedStatus) -> Option<[String; 4]> {
+fn rotation_step_ids(status: &ReportedStatus) -> Option<[String; 4]> {
     let (first, second) = status.token_key.split_once('+')?;
     let (old, new) = match status.rotation.as_deref()? {
         "added" => (first, second),
@@ -53,16 +55,16 @@ fn steps(status: &ReportedStatus) -> Option<[String; 4]> {
     Some([old.to_owned(), added, swapped, new.to_owned()])
 }
 
-fn lacks(id: u64, has_it: u64) -> Check {
+fn missing_key_error(id: u64, has_it: u64) -> Check {
     let what = format!("server {id} lacks the newest token key file");
     let why = format!("server {has_it} is at a later step of the rotation");
     let fix = format!("copy the file from server {has_it} to server {id}, and wait 20 seconds");
-    Check::wrong(GROUP, what).cause(why).fix(fix)
+    Check::error(GROUP, what).with_cause(why).with_fix(fix)
 }
 
 /// The result while all servers sign with the new key. `older` has the numbers of locks and sessions
 /// that need the old one, if all servers know them.
-fn signs(older: Option<Vec<u64>>) -> Check {
+fn rotation_warning(older: Option<Vec<u64>>) -> Check {
     let older = older.and_then(|counts| counts.into_iter().max());
     let why = match older {
         None => "some servers do not know yet that all servers sign with the new key".to_owned(),
@@ -76,21 +78,21 @@ fn signs(older: Option<Vec<u64>>) -> Check {
         }
     };
     let what = "the token key is being rotated: all servers sign with the new key";
-    Check::warning(GROUP, what).cause(why).fix(act)
+    Check::warning(GROUP, what).with_cause(why).with_fix(act)
 }
 
 /// Finds the servers whose token key differs from that of most others.
-fn others(servers: &ClusterState) -> Vec<Check> {
-    let mut said = alike(servers, |status| status.token_key.clone());
+fn check_differing_keys(servers: &ClusterState) -> Vec<Check> {
+    let mut said = group_servers_by(servers, |status| status.token_key.clone());
     said.remove("");
     let mut groups: Vec<_> = said.into_values().collect();
     if let Some(usual) = (0..groups.len()).min_by_key(|at| Reverse(groups[*at].len())) {
         groups.remove(usual);
     }
     let check = |id| {
-        Check::wrong(GROUP, format!("server {id} has another token key"))
-            .cause("one server refuses the tokens that another one issued")
-            .fix("copy the token_key file of the other servers to this one")
+        Check::error(GROUP, format!("server {id} has another token key"))
+            .with_cause("one server refuses the tokens that another one issued")
+            .with_fix("copy the token_key file of the other servers to this one")
     };
     groups.into_iter().flatten().map(check).collect()
 }

@@ -1,11 +1,11 @@
-use super::{ClusterSample, LockRow, TopView, blockers};
+use super::{ClusterSample, LockRow, TopView, format_top_blockers};
 use crate::connect::cluster_status::ClusterState;
 use serde_json::{Value, json};
 use tenure_core::base::time::HostTime;
 
-fn told(locks: &[Value], waiting: u64) -> String {
-    let locks: Vec<_> = locks.iter().map(LockRow::of).collect();
-    blockers(&locks, waiting)
+fn blockers_text(locks: &[Value], waiting: u64) -> String {
+    let locks: Vec<_> = locks.iter().map(LockRow::from_json).collect();
+    format_top_blockers(&locks, waiting)
 }
 
 #[test]
@@ -15,11 +15,14 @@ fn waiters_are_shown_with_their_blockers() {
     let delayed = json!({ "lock": "b", "waiting": 1, "holders": [], "lost": [lost] });
     let kept = json!({ "lock": "c", "waiting": 1, "holders": [] });
     assert_eq!(
-        told(&[held, delayed, kept], 4),
+        blockers_text(&[held, delayed, kept], 4),
         "waiting clients: 2 for cron, 1 for dead (lock delay), 1 for reserved locks"
     );
-    assert_eq!(told(&[], 3), "3 clients wait in other zones (--zone)");
-    assert_eq!(told(&[], 0), "no client waits");
+    assert_eq!(
+        blockers_text(&[], 3),
+        "3 clients wait in other zones (--zone)"
+    );
+    assert_eq!(blockers_text(&[], 0), "no client waits");
 }
 
 /// Entries without changes of locks do not count.
@@ -36,9 +39,9 @@ fn changes_are_those_of_locks() {
         }
     };
     let mut picture = TopView::default();
-    picture.take(Ok(seen(1, 100)));
-    picture.take(Ok(seen(3, 100)));
-    assert!(picture.lines(None, 9)[0].contains(" 0 changes/s"));
-    picture.take(Ok(seen(5, 124)));
-    assert!(picture.lines(None, 9)[0].contains(" 12 changes/s"));
+    picture.update(Ok(seen(1, 100)));
+    picture.update(Ok(seen(3, 100)));
+    assert!(picture.render(None, 9)[0].contains(" 0 changes/s"));
+    picture.update(Ok(seen(5, 124)));
+    assert!(picture.render(None, 9)[0].contains(" 12 changes/s"));
 }

@@ -24,5 +24,5 @@ fn a_panic_is_told_on_the_screen_that_was_there_before() {
     let mut terminal = Terminal::run(&mut command);
     terminal.wait_for(terminal::RESTORED);
     terminal.wait_for("something is odd");
-    assert!(!terminal.ended().success());
+    assert!(!terminal.wait_for_exit().success());
 }
