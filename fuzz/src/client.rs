@@ -297,6 +297,10 @@ fn round_trip_message(message: &ServerMessage) -> Option<ServerMessage> {
         | ServerMessage::Authenticated { .. }
         | ServerMessage::Rejected(_) => return None,
     };
+    Some(round_trip_reply(&reply))
+}
+
+fn round_trip_reply(reply: &Reply) -> ServerMessage {
     let config = sample_config();
     let mut server = server_connection(&config);
     let mut said = BytesMut::new();
@@ -308,10 +312,10 @@ fn round_trip_message(message: &ServerMessage) -> Option<ServerMessage> {
     );
     let asked = decode_requests(&config, &mut server, &[&said]).asked;
     let mut out = BytesMut::new();
-    assert!(server.write_reply(&config, asked[0].number, &reply, &mut out));
+    assert!(server.write_reply(&config, asked[0].number, reply, &mut out));
     let mut heard = decode_responses(&[&out]);
     assert_eq!(heard.end, Ok(()), "our own answers are right");
     let one = heard.heard.pop().expect("one answer was given");
     assert_eq!((one.id, heard.heard.len()), (ID, 0), "to one request");
-    Some(one.message)
+    one.message
 }

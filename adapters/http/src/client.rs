@@ -59,14 +59,14 @@ impl HttpRequest<'_> {
         }
     }
 
-    fn to_form_request(&self, host: &str) -> io::Result<Request<Full<Bytes>>> {
+    fn form_request(&self, host: &str) -> io::Result<Request<Full<Bytes>>> {
         let pairs = self.form.iter();
         let pairs = pairs.map(|(name, value)| format!("{name}={}", percent_encode(value)));
         let body = pairs.collect::<Vec<_>>().join("&");
-        self.to_body_request(host, "application/x-www-form-urlencoded", body)
+        self.body_request(host, "application/x-www-form-urlencoded", body)
     }
 
-    fn to_body_request(
+    fn body_request(
         &self,
         host: &str,
         kind: &str,
@@ -181,7 +181,7 @@ pub async fn fetch_text(
     ask: &HttpRequest<'_>,
 ) -> io::Result<(u16, String)> {
     let stream = connect(dialer, &resolve_all(name).await?).await?;
-    let mut answer = Download::start_on_stream(stream, ask.to_form_request(name)?).await?;
+    let mut answer = Download::start_on_stream(stream, ask.form_request(name)?).await?;
     let body = answer.read_to_end().await?;
     Ok((answer.status(), String::from_utf8_lossy(&body).into_owned()))
 }
@@ -197,7 +197,7 @@ impl Download {
     /// No server answers, or the answer is not HTTP.
     pub async fn start(dialer: &Dialer, name: &str, ask: &HttpRequest<'_>) -> io::Result<Self> {
         let stream = connect(dialer, &resolve_all(name).await?).await?;
-        Self::start_on_stream(stream, ask.to_form_request(name)?).await
+        Self::start_on_stream(stream, ask.form_request(name)?).await
     }
 
     async fn start_on_stream(stream: Stream, request: Request<Full<Bytes>>) -> io::Result<Self> {
@@ -297,7 +297,7 @@ pub async fn post_json(
     ask: &HttpRequest<'_>,
     json: &str,
 ) -> io::Result<u16> {
-    let request = ask.to_body_request(host, "application/json", json.to_owned())?;
+    let request = ask.body_request(host, "application/json", json.to_owned())?;
     Ok(Download::start_on_stream(stream, request).await?.status())
 }
 
@@ -306,7 +306,7 @@ async fn send_on_stream(
     host: &str,
     ask: &HttpRequest<'_>,
 ) -> io::Result<(u16, Value)> {
-    let answer = Download::start_on_stream(stream, ask.to_form_request(host)?).await?;
+    let answer = Download::start_on_stream(stream, ask.form_request(host)?).await?;
     Ok((answer.status(), answer.read_json().await?))
 }
 
@@ -396,7 +396,7 @@ mod tests {
             api_key: Some("tnr_a_b"),
             sent_after: Some(9),
         };
-        let request = ask.to_form_request("h:1").unwrap();
+        let request = ask.form_request("h:1").unwrap();
         let headers = request.headers();
         assert_eq!(headers["if-match"], "\"7\"");
         assert_eq!(headers["idempotency-key"], "k-1");

@@ -32,6 +32,7 @@ pub(super) mod level_upgrade;
 impl Machine {
     /// Applies a command. The outcome is what retries are answered from, if that is more than the
     /// answer itself.
+    #[expect(clippy::too_many_lines, reason = "one arm for each command")]
     pub(super) fn execute_operation(
         &mut self,
         origin: LogPosition,
@@ -119,6 +120,7 @@ impl Machine {
     }
 
     /// What would become of a command. Each arm calls the function by which [`Self::execute_operation`] decides.
+    #[expect(clippy::too_many_lines, reason = "one arm for each command")]
     pub(super) fn dry_run_operation(&self, command: &Command) -> Result<DryRun, Refusal> {
         let zone = command.zone;
         let session = self.requesting_session(command)?;

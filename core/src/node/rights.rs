@@ -208,6 +208,24 @@ fn may_be_waived(ask: &ClientRequest) -> bool {
 }
 
 impl Node {
+    fn refuse_credentials(
+        &mut self,
+        request: &Request,
+        why: Unauthenticated,
+        may_be_outdated: bool,
+    ) -> RejectReason {
+        // The API key may be newer than this configuration, and a client would discard it after a
+        // refusal.
+        if may_be_outdated && why == Unauthenticated::UnknownKey {
+            return Failure::NoQuorum.into();
+        }
+        // A client that sent no proof is not worth a line in the audit log.
+        if why != Unauthenticated::Nothing {
+            self.report_event(audit_log::audit_event(request, AuditReason::Unknown(why)));
+        }
+        Failure::Unauthenticated(why).into()
+    }
+
     /// Returns the user's name for the log, or the answer that refuses the request.
     pub(super) fn authorize(&mut self, request: &Request) -> Result<Bytes, RejectReason> {
         self.check_session_rights(request)?;
@@ -217,24 +235,11 @@ impl Node {
         if may_be_outdated && !is_stale && !self.had_current_users() {
             return Err(Failure::NoQuorum.into());
         }
-        let rights = self.machine.shared_config().rights();
-        let user = self.authenticate(request.principal);
-        // The API key may be newer than this configuration, and a client would discard it after a
-        // refusal.
-        if may_be_outdated && matches!(user, Err(Unauthenticated::UnknownKey)) {
-            return Err(Failure::NoQuorum.into());
-        }
-        let user = match user {
+        let enforcement = self.machine.shared_config().rights().enforcement();
+        let user = match self.authenticate(request.principal) {
             Ok(user) => user,
-            Err(why) => {
-                // A client that sent no proof is not worth a line in the audit log.
-                if why != Unauthenticated::Nothing {
-                    self.report_event(audit_log::audit_event(request, AuditReason::Unknown(why)));
-                }
-                return Err(Failure::Unauthenticated(why).into());
-            }
+            Err(why) => return Err(self.refuse_credentials(request, why, may_be_outdated)),
         };
-        let enforcement = rights.enforcement();
         if request.on_behalf_of.is_some() && !is_of_users {
             return Err(Failure::Invalid(NO_SERVICE).into());
         }

@@ -337,12 +337,9 @@ impl World {
                     }
                     Output::StoreLevel { level } => inputs.extend(disk.store_level(level)),
                     Output::Load { .. } if self.hung_reads == Some(node) => {}
-                    Output::Load { from, upto } => {
-                        let entries = disk.load(from, upto);
-                        inputs.push_back(Input::Loaded {
-                            first: from,
-                            entries,
-                        });
+                    Output::Load { from: first, upto } => {
+                        let entries = disk.load(first, upto);
+                        inputs.push_back(Input::Loaded { first, entries });
                     }
                     Output::SnapshotChunk { .. }
                     | Output::SnapshotAbandoned

@@ -249,7 +249,7 @@ impl CommandHeader<'_> {
         from.expect_end()?;
         let command = Command {
             zone: self.zone,
-            principal: from.to_shared_bytes(self.principal),
+            principal: from.shared_slice(self.principal),
             client: self.client,
             command_id: self.command_id,
             validity: self.validity,

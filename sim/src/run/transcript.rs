@@ -8,6 +8,7 @@ use tenure_core::entry::{Entry, EntryKind};
 use tenure_core::node::output::{OperatorEvent, Output, Reply};
 use tenure_core::protocol::answer::Answer;
 use tenure_core::protocol::log_codec;
+use tenure_core::replica::message::AcceptedReport;
 use tenure_core::replica::message::Message;
 
 /// The heading of the columns.
@@ -126,20 +127,7 @@ pub fn describe_message(message: &Message) -> Option<String> {
         ..
     } = message
     {
-        let report = |report: &tenure_core::replica::message::AcceptedReport| {
-            format!(
-                "{}@{} {}",
-                report.slot,
-                report.ballot,
-                describe_entry(&report.entry)
-            )
-        };
-        let reports: Vec<String> = reports.iter().map(report).collect();
-        let reports = if reports.is_empty() {
-            "nothing".to_owned()
-        } else {
-            reports.join(", ")
-        };
+        let reports = describe_reports(reports);
         return Some(format!(
             "promise {ballot}: chosen to {decided}, then {reports}"
         ));
@@ -185,6 +173,17 @@ pub fn describe_message(message: &Message) -> Option<String> {
     }
     let said = describe_read_message(message).or_else(|| describe_snapshot_message(message));
     said.or_else(|| Some(variant_name(message).to_lowercase()))
+}
+
+fn describe_reports(reports: &[AcceptedReport]) -> String {
+    if reports.is_empty() {
+        return "nothing".to_owned();
+    }
+    let describe = |report: &AcceptedReport| {
+        let entry = describe_entry(&report.entry);
+        format!("{}@{} {entry}", report.slot, report.ballot)
+    };
+    reports.iter().map(describe).collect::<Vec<_>>().join(", ")
 }
 
 fn describe_read_message(message: &Message) -> Option<String> {

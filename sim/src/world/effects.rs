@@ -226,18 +226,7 @@ impl World {
 
     fn on_operator_event(&mut self, index: usize, note: &OperatorEvent) {
         match note {
-            OperatorEvent::Leading { .. } => {
-                self.marks.hit(Mark::Election);
-                let promoted = matches!(self.servers[index].kept, Some((StateScope::Witness, _)));
-                self.marks.sometimes(promoted, Mark::PromotedLeads);
-                self.on_leader_status(index, true);
-                let drains = self
-                    .checkers
-                    .history
-                    .shared_config()
-                    .is_draining(node_id(index));
-                self.marks.sometimes(drains, Mark::LeadsDrained);
-            }
+            OperatorEvent::Leading { .. } => self.on_election_won(index),
             OperatorEvent::Epoch { membership } => {
                 self.marks.hit(Mark::Epoch);
                 let voters = membership.seats().len();
@@ -304,6 +293,19 @@ impl World {
                 });
             }
         }
+    }
+
+    fn on_election_won(&mut self, index: usize) {
+        self.marks.hit(Mark::Election);
+        let promoted = matches!(self.servers[index].kept, Some((StateScope::Witness, _)));
+        self.marks.sometimes(promoted, Mark::PromotedLeads);
+        self.on_leader_status(index, true);
+        let drains = self
+            .checkers
+            .history
+            .shared_config()
+            .is_draining(node_id(index));
+        self.marks.sometimes(drains, Mark::LeadsDrained);
     }
 
     fn check_location(&mut self, index: usize, to: NodeId) {

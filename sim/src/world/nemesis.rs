@@ -66,11 +66,7 @@ impl World {
                 self.for_each_server(|world, index| world.crash(index, Mark::PowerCut))
             }
             Fault::Pause => self.pause(any, stall),
-            Fault::PauseLeader => {
-                let leader = self.leader_or_any();
-                let nap = self.nemesis.range(180, 440) * MS;
-                self.pause(leader, nap);
-            }
+            Fault::PauseLeader => self.pause_leader(),
             Fault::PauseAll => self.for_each_server(|world, index| world.pause(index, stall)),
             Fault::PauseLong | Fault::HoldRequests | Fault::HoldRequestsLong => {
                 self.delay_requests(trouble, any);
@@ -123,6 +119,12 @@ impl World {
             }
         }
         self.trace(any, fault_name(trouble));
+    }
+
+    fn pause_leader(&mut self) {
+        let leader = self.leader_or_any();
+        let duration = self.nemesis.range(180, 440) * MS;
+        self.pause(leader, duration);
     }
 
     /// An operator asks a server for another leader.

@@ -39,7 +39,7 @@ pub(crate) static DOCUMENT: LazyLock<Value> = LazyLock::new(|| {
     let mut paths = Map::new();
     for operation in OPERATIONS {
         let on = paths.entry(operation.path).or_insert_with(|| json!({}));
-        on[operation.method.to_lowercase()] = operation.to_openapi(&mut schemas);
+        on[operation.method.to_lowercase()] = operation.openapi_entry(&mut schemas);
     }
     json!({
         "openapi": "3.1.0",

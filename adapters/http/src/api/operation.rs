@@ -230,7 +230,7 @@ impl ApiOperation {
     }
 
     /// The description of this operation in the document.
-    pub(crate) fn to_openapi(&self, schemas: &mut SchemaGenerator) -> Value {
+    pub(crate) fn openapi_entry(&self, schemas: &mut SchemaGenerator) -> Value {
         let mut document = json!({
             "operationId": self.id,
             "tags": [if self.is_basic { "basics" } else { "advanced" }],
@@ -258,7 +258,7 @@ impl ApiOperation {
             let is_needed = place == "path" || self.needs.contains(&name);
             let is_shown = is_needed || self.shows.contains(&name);
             self.field_spec(name)
-                .to_openapi_parameter(place, is_needed, is_shown)
+                .openapi_parameter(place, is_needed, is_shown)
         };
         all.map(parameter).collect()
     }

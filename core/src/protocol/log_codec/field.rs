@@ -72,7 +72,7 @@ impl<'a> FieldReader<'a> {
     }
 
     /// A byte string of this source that keeps its buffer alive.
-    pub(super) fn to_shared_bytes(&self, bytes: &[u8]) -> Bytes {
+    pub(super) fn shared_slice(&self, bytes: &[u8]) -> Bytes {
         self.whole.slice_ref(bytes)
     }
 
@@ -203,7 +203,7 @@ impl LogField for Bytes {
     }
 
     fn read_from(from: &mut FieldReader<'_>) -> Result<Self, CodecError> {
-        from.read_bytes().map(|bytes| from.to_shared_bytes(bytes))
+        from.read_bytes().map(|bytes| from.shared_slice(bytes))
     }
 }
 

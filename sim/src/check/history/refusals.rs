@@ -8,6 +8,7 @@ use tenure_core::base::ids::ChangeId;
 use tenure_core::base::limits::DEDUPE_MAX;
 use tenure_core::config::{Access, Change, ChangeConflict};
 use tenure_core::machine::Limits;
+use tenure_core::protocol::answer::Blocker;
 use tenure_core::protocol::answer::{Answer, Refusal, Table};
 use tenure_core::protocol::command::{Acquire, Command, Configure, Convert, Operation};
 
@@ -21,13 +22,7 @@ impl History {
     ) {
         match refusal {
             Refusal::Held { by } => {
-                marks.hit(Mark::HeldRefusal);
-                marks.sometimes(by.iter().any(|one| one.delay_ms.is_some()), Mark::KeptOut);
-                if let Operation::Acquire(acquire) = &command.operation
-                    && self.once.is_first_refusal(command)
-                {
-                    self.check_no_self_wait(command, acquire, errors);
-                }
+                self.on_held_refusal(command, by, errors, marks);
             }
             Refusal::WaitTimeout { .. } => marks.hit(Mark::WaitTimeout),
             Refusal::Quota { what } => self.check_full_refusal(command, *what, errors, marks),
@@ -90,6 +85,22 @@ impl History {
             | Refusal::SessionKilled
             | Refusal::ConfigMoved { .. }
             | Refusal::ConfigUnfit { .. } => {}
+        }
+    }
+
+    fn on_held_refusal(
+        &mut self,
+        command: &Command,
+        by: &[Blocker],
+        errors: &mut Violations,
+        marks: &mut Marks,
+    ) {
+        marks.hit(Mark::HeldRefusal);
+        marks.sometimes(by.iter().any(|one| one.delay_ms.is_some()), Mark::KeptOut);
+        if let Operation::Acquire(acquire) = &command.operation
+            && self.once.is_first_refusal(command)
+        {
+            self.check_no_self_wait(command, acquire, errors);
         }
     }
 

@@ -124,12 +124,7 @@ impl FieldSpec {
     }
 
     /// The description of a parameter in the head. `place` says where it is.
-    pub(crate) fn to_openapi_parameter(
-        &self,
-        place: &str,
-        is_needed: bool,
-        is_shown: bool,
-    ) -> Value {
+    pub(crate) fn openapi_parameter(&self, place: &str, is_needed: bool, is_shown: bool) -> Value {
         let mut parameter = json!({"name": self.name, "in": place, "schema": self.schema()});
         parameter["description"] = parameter["schema"]["description"].take();
         if let Some(schema) = parameter["schema"].as_object_mut() {

@@ -98,7 +98,12 @@ pub(in crate::machine::tests) fn one_of_each_at(level: Level) -> Machine {
     );
     world.zone = 0;
     world.start(Fence::default());
-    // Unfinished work: an ended session that still has locks, and a queue that can be served.
+    add_unfinished_work(&mut world);
+    world.machine
+}
+
+/// An ended session that still has locks, and a queue that can be served.
+fn add_unfinished_work(world: &mut World) {
     let dying = world.session(500, "");
     let claims: Vec<_> = (1..4)
         .map(|seq| {
@@ -116,7 +121,6 @@ pub(in crate::machine::tests) fn one_of_each_at(level: Level) -> Machine {
     }
     world.advance(1000);
     world.batch(&[(RetryIdentity::None, release("crowd", crowd))]);
-    world.machine
 }
 
 /// Sessions that were opened and ended by requests with a key.
