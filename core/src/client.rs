@@ -7,8 +7,8 @@
 //!
 //! The caller must never rely on a lock for too long (`docs/GUARANTEES.md`). So only an answer
 //! extends that time. It counts from the moment when the answered request was *first* sent (rule
-//! 14), less what two clocks may drift apart ([`belief`]). The answer to a retry extends nothing
-//! (rule 15).
+//! 14), less what two clocks may drift apart (`client/lease_validity.rs`). The answer to a retry
+//! extends nothing (rule 15).
 
 use crate::base::ids::{ClusterId, Fence, RequestId, RequestSeq, Seed, Slot, TraceId};
 use crate::base::limits::IDENTIFIER_BYTES_MAX;

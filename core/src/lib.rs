@@ -1,26 +1,25 @@
 //! One server of the lock service, as a pure state machine.
 //!
-//! `node::Node::step` is the only door. Given the same state, the same time and the same input it
+//! `node::Node::step` is the only entry point. Given the same state, time and input, it
 //! changes to the same state and asks for the same outputs, on every machine. There is no clock in
 //! here, no thread, no file, no socket, and no randomness but the seed.
 //!
-//! | room        | holds                                                | knows nothing of      |
-//! |-------------|------------------------------------------------------|-----------------------|
-//! | [`ids`] [`time`] [`limits`] [`rng`] [`hash`] | the shared basic types | everything            |
-//! | [`fair_queue`] | how zones and renewals take turns and share room  | what waits            |
-//! | [`sequence_map`] | open requests, by their numbers                 | what is asked         |
-//! | [`values`]  | what people write: addresses, times, numbers         | where it is written   |
-//! | [`token`]   | what proves a grant: a secret, and perhaps a key     | holders and locks     |
-//! | [`config`]  | the cluster as data                                  | consensus             |
-//! | [`bootstrap`] | how a list of members becomes a cluster, once       | consensus             |
-//! | [`entry`]   | the bytes of one log entry: kind, stamp, commands    | what a command means  |
-//! | [`replica`] | Multi-Paxos over opaque entries                      | locks, sessions       |
-//! | [`machine`] | the lock table, tickets, sessions, expiry, fences    | consensus, host time  |
-//! | [`query`]   | reads of the state                                   | consensus             |
-//! | [`node`]    | the modules above, put together                      | bytes, files, sockets |
-//! | [`wal`]     | the log's bytes: records, seals, segments, recovery  | files                 |
-//! | [`wire`]    | bytes between servers, and with clients              | sockets               |
-//! | [`client`]  | the client's half: session, retries, what to believe | sockets               |
+//! Each module uses only modules that are listed before it.
+//!
+//! | module          | contents                                               | knows nothing of      |
+//! |-----------------|--------------------------------------------------------|-----------------------|
+//! | [`base`]        | identifiers, time, limits, hashes, tokens, parsers     | all other modules     |
+//! | [`collections`] | tables, indexes, rings, timers, the fair queue         | locks                 |
+//! | [`config`]      | the cluster's configuration, and its bootstrap         | consensus             |
+//! | [`entry`]       | the bytes of one log entry: kind, stamp, commands      | what a command means  |
+//! | [`replica`]     | Multi-Paxos over opaque entries                        | locks, sessions       |
+//! | [`protocol`]    | commands, answers, lock names, and their log encoding  | consensus, the state  |
+//! | [`machine`]     | the state and rules of locks, sessions and work queues | consensus, host time  |
+//! | [`query`]       | reads of the state                                     | consensus             |
+//! | [`node`]        | one server, which combines the modules above           | bytes, files, sockets |
+//! | [`wal`]         | the log's bytes: records, seals, segments, recovery    | files                 |
+//! | [`wire`]        | the protocols between servers and with clients         | sockets               |
+//! | [`client`]      | the client's side: session, retries, lease validity    | sockets               |
 #![no_std]
 #![deny(
     clippy::as_conversions,

@@ -15,17 +15,21 @@
 //! (`machine/lock/reenter.rs`), or if the session's client has several threads. In the last case the
 //! claim waits in the queue.
 //!
-//! | files | |
+//! | module | contents |
 //! |---|---|
-//! | `schema`, `command`, `answer`, `codec`, `key`, `parts`, `tags` | commands, their answers, and their bytes in the log |
-//! | `operate`, `dedup`, `plan`, `dry_run` | what a command does, once |
-//! | `hold`, `wait_queue`, `session`, `metadata`, and one file for each further feature | the rules of locks |
-//! | `limit`, `work_queue`, `indirect`, `selector` | limits and work queues, whose locks the server finds |
-//! | `expiry`, `left_over`, `recheck`, `turns`, `settle`, `budget`, `cost` | what ends by time, and how much one entry does |
-//! | `state`, `store` | the records, and the parts that own their tables |
-//! | `view`, `live_holders`, `session_list`, `history`, `read_budget` | what queries read, and how their work is counted |
-//! | `snapshot`, `digest`, `audit` | the state as bytes, as a hash, and its invariants |
-//! | `successor` | what tells a cluster from an earlier one: after a restore, or a second founding |
+//! | `execute` | the effect of each command, its cost, and its dry run |
+//! | `delivery` | deduplication of requests, and whether their clients still wait for the answer |
+//! | `lock` | the rules of locks: grants, wait queues, and one file for each further feature |
+//! | `session` | the rules of sessions |
+//! | `limit`, `work_queue` | limits and work queues, whose locks the server chooses |
+//! | `access` | the permissions and quotas of users |
+//! | `expiry` | what ends by time, and how much work one entry does |
+//! | `store` | the records, and the parts that own their tables |
+//! | `view` | what queries read, and how their work is counted |
+//! | `snapshot` | the state as bytes, and the start of a new cluster from a backup |
+//! | `integrity` | the digest that servers compare, and the audit of all invariants |
+//!
+//! Commands, their answers and their bytes in the log are defined in [`crate::protocol`].
 
 use crate::base::ids::{Fence, NodeId, Seed, SessionId, Slot, TicketId, Version, ZoneId};
 use crate::base::level::Level;

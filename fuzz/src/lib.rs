@@ -6,9 +6,9 @@
 //!
 //! | target       | bytes of              | what must hold, besides that nothing panics            |
 //! |--------------|-----------------------|--------------------------------------------------------|
-//! | [`add_peer_inputs`]     | a peer's connection   | canonical: what is read would be written the same      |
+//! | [`peer`]     | a peer's connection   | canonical: what is read would be written the same      |
 //! | [`requests`] | a client's connection | the same requests in any pieces; all can be encoded again |
-//! | [`receive_pong`]  | a server's connection | the same messages in any pieces; all can be encoded again |
+//! | [`answers`]  | a server's connection | the same messages in any pieces; all can be encoded again |
 //! | [`command`]  | a log entry           | canonical                                              |
 //! | [`config`]   | a cluster's configuration | what is read can be written, and read again        |
 //! | [`snapshot`] | a machine's snapshot  | refused, or written again with the same bytes by a machine that continues |

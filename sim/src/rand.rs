@@ -10,7 +10,7 @@ use tenure_core::base::rng::Rng;
 /// Probabilities are parts of a million.
 pub const MILLION: u64 = 1_000_000;
 
-/// A stream of draws. The draws at one moment do not depend on earlier ones (see `at`): when a
+/// A stream of draws. The draws at one moment do not depend on earlier ones (see `seek_to_time`): when a
 /// fault or request is removed from a run, unrelated draws stay the same.
 #[derive(Clone, Debug)]
 pub struct Rand {

@@ -65,7 +65,8 @@ pub fn in_network_namespace(name: &str, body: impl FnOnce()) {
     );
 }
 
-/// Gives this machine an address that is none of loopback, for tests with one machine; only within [`in_network_namespace`].
+/// Gives this machine an address that is none of loopback, for tests with one machine; only within
+/// [`in_network_namespace`].
 ///
 /// # Panics
 ///

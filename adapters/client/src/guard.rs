@@ -233,7 +233,7 @@ impl Guard {
     /// value stays after the holder's grant.
     ///
     /// A write without an answer may still take effect, even after a later write. Where that
-    /// matters, name the version that you saw, by [`Client::write_metadata`](crate::Client::write) with
+    /// matters, name the version that you saw, by [`Client::write`](crate::Client::write) with
     /// `expect`.
     ///
     /// # Errors

@@ -374,7 +374,7 @@ impl Client {
         mark.ok_or(Error::Closed)
     }
 
-    /// The client's session as text, for [`Client::resume_session`]. It contains the session's secret, so
+    /// The client's session as text, for [`Client::resume`]. It contains the session's secret, so
     /// store it like a password. Waits until the session is open.
     ///
     /// # Errors

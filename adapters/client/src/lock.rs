@@ -134,7 +134,7 @@ impl LockRequest {
 
     /// Also requests `permits` permits of each limit that applies to these pairs: the claim gets
     /// them and its locks, or nothing. See [`Client::limits`]. The pairs may be the grant's first
-    /// key, on which [`Guard::write`] writes; [`Client::write_metadata`] writes on any lock.
+    /// key, on which [`Guard::write`] writes; [`Client::write`] writes on any lock.
     pub fn limits(mut self, pairs: &Key, permits: u32) -> Self {
         self.beside.push((pairs.limited(permits), None));
         self

@@ -12,7 +12,7 @@
 //!   synced. Nothing truncates or extends it afterwards.
 //! - *Bytes.* A start drops each mapping before it writes to the log. Later only synced groups are
 //!   mapped, which are never written again. The lock on `LOCK` keeps out other processes of Tenure,
-//!   and a reader without that lock takes a [copy](Mapping::copy).
+//!   and a reader without that lock takes a [copy](Mapping::read_copy).
 #![expect(unsafe_code, reason = "a file can't be mapped without it")]
 
 use memmap2::{Advice, Mmap, MmapMut, MmapOptions};

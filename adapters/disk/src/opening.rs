@@ -357,7 +357,8 @@ impl DiskOpener {
         Ok((disk, self.keeper, recovered))
     }
 
-    /// Reads the log above the snapshot that was read, unless [`DiskOpener::restore_during_log_scan`] has.
+    /// Reads the log above the snapshot that was read, unless [`DiskOpener::restore_during_log_scan`]
+    /// has.
     fn read_log(&mut self) -> Result<RecoveredLog, DiskError> {
         let whole = self.newest.filter(|id| self.keeper.is_verified(*id));
         // Fails if no snapshot covers the removed part of the log, even if the log was read.

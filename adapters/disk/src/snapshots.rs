@@ -2,8 +2,8 @@
 //! long, so all run on a separate thread.
 //!
 //! A snapshot is written to `tmp/`, synced and renamed into `snap/`, and then the folder is synced.
-//! So a snapshot in `snap/` is whole, and stays after [`SnapshotOutcome::Durable`]. No list of snapshots is
-//! needed: the highest name is the newest.
+//! So a snapshot in `snap/` is whole, and stays after [`SnapshotOutcome::Durable`]. No list of
+//! snapshots is needed: the highest name is the newest.
 //!
 //! A start never falls back to an older snapshot. The newest may come from a peer and cover slots
 //! for which the log here holds values that were accepted but never chosen.
@@ -129,7 +129,8 @@ impl SnapshotFiles {
     }
 
     /// Adds a chunk to the snapshot that is being written. The chunk with index 0 begins a new
-    /// snapshot and drops an unfinished one. [`SnapshotFiles::finish_snapshot`] reports if there was no room.
+    /// snapshot and drops an unfinished one. [`SnapshotFiles::finish_snapshot`] reports if there was
+    /// no room.
     ///
     /// # Errors
     ///
@@ -270,7 +271,8 @@ impl SnapshotFiles {
     }
 
     /// Runs a truncation that [`crate::Disk::begin_truncate`] prepared: it changes the superblock.
-    /// [`SnapshotFiles::remove_truncated`] removes the segments later, so that the superblock is free earlier.
+    /// [`SnapshotFiles::remove_truncated`] removes the segments later, so that the superblock is free
+    /// earlier.
     ///
     /// # Errors
     ///
@@ -380,8 +382,8 @@ impl SnapshotFiles {
         bytes: &[u8],
     ) -> Result<UnfinishedSnapshot, DiskError> {
         if (slot, index) != (writing.encoder.slot(), writing.encoder.next_chunk()) {
-            // An earlier chunk is missing. The snapshot stays unfinished, and `done` reports the
-            // missing chunks.
+            // An earlier chunk is missing. The snapshot stays unfinished, and `finish_snapshot`
+            // reports the missing chunks.
             return Ok(writing);
         }
         let head = writing.encoder.add_chunk(bytes);

@@ -93,8 +93,8 @@ pub trait Log: Send + 'static {
     /// until then.
     fn store_promise(&mut self, ballot: Ballot, membership: Option<Membership>) -> DiskJob<()>;
 
-    /// Like [`Log::store_promise`], for a level. A log that is always made at the latest level never gets
-    /// this call.
+    /// Like [`Log::store_promise`], for a level. A log that is always made at the latest level never
+    /// gets this call.
     fn store_level(&mut self, level: Level) -> DiskJob<()> {
         let _ = level;
         Box::new(|| Err(io::ErrorKind::Unsupported.into()))

@@ -446,8 +446,8 @@ pub(crate) async fn next_answer_with_secret(
     }
 }
 
-/// Turns the result of [`Context::submit_change`] into the response: the document `$body` if the answer is
-/// the expected one, and otherwise the error.
+/// Turns the result of [`Context::submit_change`] into the response: the document `$body` if the
+/// answer is the expected one, and otherwise the error.
 macro_rules! respond {
     ($decided:expr, $expected:pat => $body:expr) => {
         match $decided {

@@ -1,17 +1,17 @@
 //! The HTTP API: HTTP/1.1, HTTP/2 and JSON (`docs/HTTP.md`).
 //!
 //! ```text
-//! connection ──> router ──> handlers ──> Ask ──> gateway ──> NodeSender
-//!                  │  ^        │ ^                  │
-//!             routes  └────────┘ └── replies <──────┘  one batch a round of the host
+//! connection ──> router ──> handlers ──> ClientRequest ──> gateway ──> NodeSender
+//!                  │  ^        │ ^                            │
+//!             routes  └────────┘ └── replies <────────────────┘  one batch a round of the host
 //! ```
-//! `Router::serve` has the steps of a request. `routes.rs` has a row for each operation,
-//! `request/params/table.rs` one for each field, and `context.rs` what the handlers share. Modules import
-//! each other in one direction only.
+//! `Router::serve` has the steps of a request. `api/routes.rs` has a row for each operation,
+//! `request/params/table.rs` one for each field, and `context.rs` what the handlers share. Modules
+//! import each other in one direction only.
 //!
 //! This code does not wait for the disk and takes no decisions. It turns each request into one
-//! `Ask` for the node, and each reply into one document. When a client disconnects, its call is
-//! dropped, and the node is told.
+//! `ClientRequest` for the node, and each reply into one document. When a client disconnects, its
+//! call is dropped, and the node is notified.
 
 mod api;
 pub mod client;

@@ -6,9 +6,9 @@
 //! the suspend was.
 //!
 //! A wall clock that steps forward may also have been wrong before, and then no time was lost. So a
-//! client asks the service after such a step ([`wall_clock_steps`]), and this time runs twice as fast until it
-//! has caught up. A lease that is renewed continues, and one that cannot be renewed ends after half
-//! of its time. A wall clock that steps back changes nothing.
+//! client asks the service after such a step ([`wall_clock_steps`]), and this time runs twice as fast
+//! until it has caught up. A lease that is renewed continues, and one that cannot be renewed ends
+//! after half of its time. A wall clock that steps back changes nothing.
 //!
 //! Servers do not use this time. There the median outvotes a wrong clock.
 

@@ -188,7 +188,7 @@ impl Server {
     ///
     /// # Errors
     ///
-    /// The server must not continue. After `Halt::Role`, start it again at once from
+    /// The server must not continue. After `HaltReason::Role`, start it again at once from
     /// [`Settings::for_restart`]. This needs a new runtime, because the tasks of this start end with
     /// their runtime.
     ///

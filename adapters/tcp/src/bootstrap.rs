@@ -1,6 +1,6 @@
 //! Founds a cluster with the other servers of a list. Servers with empty data directories ask each
-//! other for their state until all agree (`tenure_core::config::bootstrap`). At this point there are no peer
-//! connections and no node yet.
+//! other for their state until all agree (`tenure_core::config::bootstrap`). At this point there are
+//! no peer connections and no node yet.
 
 use crate::peer_link::{self, FirstFrame, LinkError};
 use crate::unidentified_limit::UnidentifiedConnections;

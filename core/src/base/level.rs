@@ -1,5 +1,5 @@
-//! The versions of the rules by which the log is applied. `machine/execute/level_upgrade.rs` tells how a cluster goes
-//! from one to the next.
+//! The versions of the rules by which the log is applied. `machine/execute/level_upgrade.rs` tells
+//! how a cluster goes from one to the next.
 
 /// A version of the rules by which the log is applied. A higher level includes those below.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]

@@ -54,7 +54,7 @@ pub const COMMAND_BYTES_MAX: usize = 24 << 10;
 pub const ENTRY_COST_MAX: usize = 256;
 /// Entries that a leader proposes for one sync of its log.
 pub const GROUP_ENTRIES_MAX: usize = 4;
-/// Work after which a round applies no further entry (`TreeNode::work`), less than a millisecond.
+/// Work after which a round applies no further entry (`Node::total_work`), less than a millisecond.
 pub const APPLY_WORK_MAX: u64 = 32 << 10;
 
 /// Slots that a leader may have open: proposed and not decided.
@@ -225,7 +225,7 @@ pub const ANSWERED_MAX: usize = 16;
 /// How long the answer to a request without a session is kept, in agreed time (rule 38).
 pub const DEDUPE_MS: u64 = 60_000;
 /// For how long a client may repeat a request with a key. The last attempt takes effect within
-/// `REQUEST_PATIENCE`, while the log still remembers the first.
+/// `REQUEST_TIMEOUT`, while the log still remembers the first.
 pub const KEY_RETRY_MAX: Duration = Duration::from_secs(49);
 /// Answers to requests without a session that a zone keeps.
 pub const DEDUPE_MAX: usize = 1 << 20;

@@ -4,10 +4,10 @@
 //! A new record takes the lowest free slot. So its slot depends only on which slots are in use, and
 //! equal logs give equal slots on every server.
 //!
-//! A sweep ([`Table::begin_sweep`], then [`Table::sweep_next_group`] for each group) returns each record as it was
-//! when the sweep started. If a record changes before the sweep reaches it, its old copy is first
-//! saved in a side table (rule 37). Pages are never moved, so a growing table never delays the
-//! event loop.
+//! A sweep ([`Table::begin_sweep`], then [`Table::sweep_next_group`] for each group) returns each
+//! record as it was when the sweep started. If a record changes before the sweep reaches it, its old
+//! copy is first saved in a side table (rule 37). Pages are never moved, so a growing table never
+//! delays the event loop.
 
 use crate::collections::visit_counter::VisitCounter;
 use alloc::collections::BTreeMap;
@@ -235,8 +235,8 @@ impl<T: Clone> Table<T> {
 
 /// For snapshots.
 impl<T: Clone> Table<T> {
-    /// Starts a sweep: [`Self::sweep_next_group`] will return what is in the table now. Returns the number of
-    /// groups.
+    /// Starts a sweep: [`Self::sweep_next_group`] will return what is in the table now. Returns the
+    /// number of groups.
     pub(crate) fn begin_sweep(&mut self) -> usize {
         assert!(self.sweep.is_none(), "one sweep at a time");
         let mut groups = (0..self.pages.len()).rev();

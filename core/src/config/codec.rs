@@ -348,7 +348,7 @@ impl Change {
         }
     }
 
-    /// Like [`Self::validate`], but also checks the name of the author.
+    /// Like [`Self::check`], but also checks the name of the author.
     pub fn check_from(&self, by: &str) -> Result<(), &'static str> {
         check_author(by)?;
         self.check()

@@ -1,8 +1,8 @@
 //! Users, their API keys, and the rules that give them rights.
 //!
-//! A rule allows and never denies, so the order of the rules does not matter. [`Rights::permitted_locks`]
-//! alone decides about every request. There are no roles and no rules that deny: with them, no
-//! single rule would show what it allows.
+//! A rule allows and never denies, so the order of the rules does not matter.
+//! [`Rights::permitted_locks`] alone decides about every request. There are no roles and no rules
+//! that deny: with them, no single rule would show what it allows.
 
 use super::ChangeConflict;
 use crate::base::ids::ZoneId;

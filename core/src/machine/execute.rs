@@ -119,7 +119,8 @@ impl Machine {
         answer.map_or_else(refused, |answer| (answer, None))
     }
 
-    /// What would become of a command. Each arm calls the function by which [`Self::execute_operation`] decides.
+    /// What would become of a command. Each arm calls the function by which
+    /// [`Self::execute_operation`] decides.
     #[expect(clippy::too_many_lines, reason = "one arm for each command")]
     pub(super) fn dry_run_operation(&self, command: &Command) -> Result<DryRun, Refusal> {
         let zone = command.zone;

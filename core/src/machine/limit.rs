@@ -2,8 +2,8 @@
 //!
 //! A limit has no count of its own. For each combination of values it is a lock with permits, its
 //! *counter*, and a claim gets permits of all of its counters like any other locks
-//! (`indirect.rs`). So permits expire, survive restarts and are counted by the code for locks, and
-//! a grant stays counted where it was if the rules change.
+//! (`execute/indirect_claims.rs`). So permits expire, survive restarts and are counted by the code
+//! for locks, and a grant stays counted where it was if the rules change.
 
 use super::lock::grant::WantedLock;
 use super::store::ReopenScope;

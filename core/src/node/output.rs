@@ -141,8 +141,8 @@ pub enum Output {
     },
 }
 
-/// How to restore a peer's snapshot while it is written: with a [`SnapshotRestorer`], which gets each chunk.
-/// A million locks take a second of processor time, so this must not block the node.
+/// How to restore a peer's snapshot while it is written: with a [`SnapshotRestorer`], which gets each
+/// chunk. A million locks take a second of processor time, so this must not block the node.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct SnapshotRestorePlan {
     /// The ID of the snapshot, according to the peer.

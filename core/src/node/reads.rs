@@ -1,5 +1,5 @@
 //! Queries. For a linearizable one this server asks the leader for a slot. Once it has applied that
-//! slot, the query joins the stale ones in the `backlog`, which `rounds` answers within a budget.
+//! slot, the query joins the stale ones in the `backlog`, which `budget` answers within a budget.
 
 use super::Node;
 use super::input::{Query, Request};

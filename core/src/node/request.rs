@@ -394,7 +394,7 @@ impl Node {
     /// Checks a request as if it were new, but writes only a refusal to the audit log.
     fn recheck_request(&mut self, request: &Request) -> Result<(), RejectReason> {
         self.authorize_unlogged(request)?;
-        // `authorize` passes what `plan` refuses.
+        // `authorize` passes what `plan_request` refuses.
         let by = (&request.identity(), request.zone);
         self.plan_request(by, request.ask.clone()).map(drop)
     }

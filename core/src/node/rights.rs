@@ -1,12 +1,12 @@
 //! Checks whether a client may do what it asks for.
 //!
 //! Each request passes [`Node::authorize`] first, and no other place decides. Lists, histories and
-//! watches need any right to read. Their answers contain only what [`Node::visible_locks`] reaches at that
-//! moment.
+//! watches need any right to read. Their answers contain only what [`Node::visible_locks`] reaches at
+//! that moment.
 //!
 //! Rights are checked before the log, so that a refusal costs no round. A request that a change of
-//! rights overtakes is checked again (`machine/access/rights.rs`). A user gets the same answer for hidden
-//! locks as for those that do not exist.
+//! rights overtakes is checked again (`machine/access/rights.rs`). A user gets the same answer for
+//! hidden locks as for those that do not exist.
 
 use super::Node;
 use super::input::{Admin, ClientRequest, Query, Request, Watched};

@@ -13,8 +13,8 @@
 //! value are those of the pair. Bytes sort in the same order as keys: by pairs, and each pair by
 //! name, type and value. A key that is the beginning of another one comes first. (The escape is
 //! that of FoundationDB's tuple layer. A zero is written as 00 ff, so that it is never read as the
-//! end: no tag is ff, and no UTF-8 text begins with it.) The format is frozen: `protocol/key/tests.rs` holds
-//! golden bytes.
+//! end: no tag is ff, and no UTF-8 text begins with it.) The format is frozen:
+//! `protocol/key/tests.rs` holds golden bytes.
 
 use crate::base::ids::ZoneId;
 use crate::base::limits::{

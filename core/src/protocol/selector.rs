@@ -19,8 +19,9 @@
 //! misjudge what `not` means.
 //!
 //! The selectors of workers are in the log. So a change of the grammar or its meaning needs a level.
-//! What people may type beyond this grammar is therefore rewritten into it (`protocol/selector/normalize.rs`):
-//! plain values, `,` for `and`, `==`, keywords in any case, and pairs in braces or JSON.
+//! What people may type beyond this grammar is therefore rewritten into it
+//! (`protocol/selector/normalize.rs`): plain values, `,` for `and`, `==`, keywords in any case, and
+//! pairs in braces or JSON.
 
 use crate::base::limits::{
     ORDER_NAMES_MAX, SELECTOR_BYTES_MAX, SELECTOR_DEPTH_MAX, SELECTOR_TERMS_MAX,

@@ -57,7 +57,7 @@ pub(super) trait RowSource {
     /// Appends the rank of a row.
     fn write_rank(&self, row: &Self::Row, rank: &mut Rank, budget: &mut ReadBudget);
 
-    /// Whether the query selects a row. After `PendingSuperblock` it is asked again. A list with fingerprints
+    /// Whether the query selects a row. After `Pending` it is asked again. A list with fingerprints
     /// returns that only for a row that it selects.
     fn is_selected(&mut self, row: &Self::Row, budget: &mut ReadBudget) -> Poll<bool>;
 

@@ -37,7 +37,7 @@ struct SentPromisePart {
     bytes_max: usize,
 }
 
-/// The fields of an `AcceptHeader` message without its entries.
+/// The fields of an `Accept` message without its entries.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct AcceptHeader {
     pub(super) ballot: Ballot,

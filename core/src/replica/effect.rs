@@ -63,7 +63,7 @@ pub enum Effect {
         membership: Option<Membership>,
     },
     /// Read decided entries for a peer that catches up. The host then calls
-    /// [`Replica::send_decided`](super::Replica::give_decided) or, if they are gone,
+    /// [`Replica::send_decided`](super::Replica::send_decided) or, if they are gone,
     /// [`Replica::offer_snapshot`](super::Replica::offer_snapshot).
     Load {
         /// The peer that asked.
@@ -72,7 +72,7 @@ pub enum Effect {
         from: Slot,
     },
     /// Read a chunk of a durable snapshot for a peer. The host then calls
-    /// [`Replica::send_chunk`](super::Replica::give_chunk).
+    /// [`Replica::send_chunk`](super::Replica::send_chunk).
     LoadChunk {
         /// The peer that asked.
         peer: NodeId,
@@ -83,7 +83,7 @@ pub enum Effect {
     },
     /// Store the next chunk of a snapshot that this server fetches. Index 0 begins a new one. Once
     /// the whole snapshot is checked and durable, the host calls
-    /// [`Replica::install_snapshot`](super::Replica::install), or
+    /// [`Replica::install_snapshot`](super::Replica::install_snapshot), or
     /// [`Replica::reject_snapshot`](super::Replica::reject_snapshot) if that fails.
     Receive(FetchedChunk),
     /// Delete a partly received snapshot that is no longer needed.

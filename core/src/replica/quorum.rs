@@ -1,7 +1,7 @@
 //! Counts promises, and proves that they were counted.
 //!
-//! Only `PromiseTally::try_into_quorum` makes a [`PromiseQuorum`], so code that takes one cannot run without a
-//! quorum of complete promises. Other crates cannot forge it:
+//! Only `PromiseTally::try_into_quorum` makes a [`PromiseQuorum`], so code that takes one cannot run
+//! without a quorum of complete promises. Other crates cannot forge it:
 //!
 //! ```compile_fail,E0451
 //! use tenure_core::base::ids::{Ballot, Slot};

@@ -17,7 +17,7 @@
 //! instead of `CatchUp`, keeps the snapshot for others, and goes on with its own log.
 //!
 //! This module only moves bytes. The node checks their content, and the replica's state changes
-//! only after they are durable on this server's own disk (`install`).
+//! only after they are durable on this server's own disk (`install_snapshot`).
 
 use super::fitness::DiskSpace;
 use super::message::Message;

@@ -133,7 +133,8 @@ impl SlotIndex {
     }
 
     /// Plans the reads for the slots from `from` to `upto`, or for fewer if that is too much. The
-    /// caller reads each piece that [`ReadPlan::next_piece`] names and passes it to [`ReadPlan::collect_entries`].
+    /// caller reads each piece that [`ReadPlan::next_piece`] names and passes it to
+    /// [`ReadPlan::collect_entries`].
     pub fn plan_read(&self, from: Slot, upto: Slot) -> ReadPlan {
         let (mut pieces, mut upto) = self.candidate_pieces(from, upto);
         pieces.sort_by_key(|piece| piece.min);

@@ -90,8 +90,8 @@ struct DroppedGroup {
     damage: LogDamage,
 }
 
-/// The slot of the durable snapshot below the log. Only [`SnapshotFloor::from_snapshots`] makes one, so a log whose
-/// beginning is gone is never read without the snapshot that replaces it.
+/// The slot of the durable snapshot below the log. Only [`SnapshotFloor::from_snapshots`] makes one,
+/// so a log whose beginning is gone is never read without the snapshot that replaces it.
 #[derive(Clone, Copy, Debug)]
 pub struct SnapshotFloor(Slot);
 

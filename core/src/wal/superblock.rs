@@ -149,8 +149,8 @@ pub struct CopyWrite {
     pub bytes: Bytes,
 }
 
-/// A superblock that is durable in all four copies. It can only change into a [`PendingSuperblock`], so at
-/// most one change is in progress (rule 4).
+/// A superblock that is durable in all four copies. It can only change into a [`PendingSuperblock`],
+/// so at most one change is in progress (rule 4).
 #[derive(Debug)]
 pub struct DurableSuperblock {
     now: Superblock,

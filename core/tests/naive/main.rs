@@ -10,12 +10,12 @@
 //! |---|---|
 //! | `model` | what each command does, by docs/LOCKS.md and the edge cases that it lists itself |
 //! | `invariants` | the promises, one by one |
-//! | `draw` | random steps that can be shrunk |
-//! | `book` | what clients know, and the commands that steps mean for them |
+//! | `strategy` | random steps that can be shrunk |
+//! | `clients` | what clients know, and the commands that steps mean for them |
 //! | `run` | runs both and compares them |
-//! | `neighbour` | the same histories beside a zone with a backlog |
+//! | `zone_isolation` | the same histories beside a zone with a backlog |
 //! | `seeds` | which histories are drawn |
-//! | `words` | the names of all events |
+//! | `event_names` | the names of all events |
 //! | `work` | the same for limits and work queues, with a model and steps of its own |
 
 mod clients;

@@ -113,7 +113,7 @@ struct Zone {
     /// Lost grants whose lock delay still lasts.
     lost: Vec<DelayedGrant>,
     /// In the order of arrival. The queue of a lock consists of the tickets with its key, ordered
-    /// by `turn`.
+    /// by `queue_key`.
     tickets: Vec<Ticket>,
     sessions: Vec<Session>,
     /// All sessions that operators ended.

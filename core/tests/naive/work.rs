@@ -7,9 +7,9 @@
 //!
 //! | file | |
 //! |---|---|
-//! | `draw` | random steps that can be shrunk |
-//! | `book` | what clients know, and the commands that steps mean for them |
-//! | `rules` | limits, and the counters of a claim |
+//! | `strategy` | random steps that can be shrunk |
+//! | `clients` | what clients know, and the commands that steps mean for them |
+//! | `limits` | limits, and the counters of a claim |
 //! | `items` | the items of all queues, in one list |
 //! | `ledger` | grants and waiting claims, and the promises about them |
 

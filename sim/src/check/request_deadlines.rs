@@ -1,4 +1,4 @@
-//! A request takes effect within `REQUEST_PATIENCE` of agreed time, or never. The time counts from
+//! A request takes effect within `REQUEST_TIMEOUT` of agreed time, or never. The time counts from
 //! its sending if its client dated it, and otherwise from its arrival at a server.
 
 use super::Violations;

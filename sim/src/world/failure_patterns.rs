@@ -1,5 +1,6 @@
-//! Creates one stable pattern of failures after another (see `FailurePattern`). Each time it checks whether
-//! a leader serves within the pattern's bound, after at most a few elections, and whether it stays.
+//! Creates one stable pattern of failures after another (see `FailurePattern`). Each time it checks
+//! whether a leader serves within the pattern's bound, after at most a few elections, and whether it
+//! stays.
 
 use super::World;
 use super::event::Event;

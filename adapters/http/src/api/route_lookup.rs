@@ -8,8 +8,8 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::LazyLock;
 
-/// The routes of each [`resource_segment`]. Those with a verb are first, since the name of a user may contain a
-/// `:`, and only a known verb is one.
+/// The routes of each [`resource_segment`]. Those with a verb are first, since the name of a user may
+/// contain a `:`, and only a known verb is one.
 static TABLE: LazyLock<BTreeMap<&[u8], Vec<Route>>> = LazyLock::new(|| {
     let mut table = BTreeMap::<_, Vec<Route>>::new();
     for operation in OPERATIONS {

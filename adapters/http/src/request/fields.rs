@@ -179,7 +179,7 @@ pub(crate) fn for_each_field(
     }
     let body = match values::decode_text(body) {
         Ok(text) => text.as_bytes(),
-        Err(TextError::Other) => body, // `each_pair` names the invalid part
+        Err(TextError::Other) => body, // `for_each_form_pair` names the invalid part
         Err(error @ (TextError::Utf16 | TextError::Fence)) => {
             return Err(Problem::bad_value("body", error.to_string()));
         }

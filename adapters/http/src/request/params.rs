@@ -1,7 +1,7 @@
 //! The fields that each request accepts beside its address. All others are errors.
 //!
-//! `request/params/table.rs` has a row for each field: its type, how it is read, and its description. So a
-//! request lists only the names of its fields, by `requests!` beside its handler.
+//! `request/params/table.rs` has a row for each field: its type, how it is read, and its description.
+//! So a request lists only the names of its fields, by `requests!` beside its handler.
 
 use crate::request::fields::{RawField, for_each_field};
 use crate::request::head::single_header_text;

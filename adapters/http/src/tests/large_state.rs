@@ -1,7 +1,8 @@
 //! No request makes a round of the node long, however large the state is.
 //!
 //! Each native command and each route is sent once, and by a crowd at once. The work of each round is
-//! counted by [`Node::total_work`](tenure_core::node::Node::work). `--nocapture` shows the longest ones.
+//! counted by [`Node::total_work`](tenure_core::node::Node::total_work). `--nocapture` shows the
+//! longest ones.
 
 use std::sync::{Arc, Mutex};
 

@@ -198,8 +198,8 @@ impl Machine {
         }
     }
 
-    /// Ends a grant and its conversion, and marks its locks for [`Self::serve_marked_locks`], which the caller
-    /// must then call.
+    /// Ends a grant and its conversion, and marks its locks for [`Self::serve_marked_locks`], which
+    /// the caller must then call.
     pub(in crate::machine) fn end_grant(&mut self, at: Ref<Grant>, events: &mut Vec<Event>) {
         self.return_item(at, false);
         self.reopen_groups_of(at);

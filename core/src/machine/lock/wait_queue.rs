@@ -1,6 +1,6 @@
 //! The wait queue of a lock. Claims are served in order of arrival, except for priorities
-//! (`store/queue_key.rs`), and a claim that does not fit blocks those behind it. Holders that convert their
-//! grant go before all others, since those may wait for them.
+//! (`store/queue_key.rs`), and a claim that does not fit blocks those behind it. Holders that convert
+//! their grant go before all others, since those may wait for them.
 //!
 //! A claim for several locks has an entry in each of their queues, and is served when it is first
 //! in all of them and fits. The oldest waiting claim is first everywhere. So there is always a

@@ -41,7 +41,7 @@ impl Queues {
         self.entries.at(at)
     }
 
-    /// The entries of all queues, for the functions of [`order`].
+    /// The entries of all queues, for the functions of `queue_tree.rs`.
     pub(crate) const fn entries(&self) -> &Table<QueueEntry> {
         &self.entries
     }

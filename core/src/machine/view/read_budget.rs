@@ -36,7 +36,7 @@ impl ReadBudget {
         self.spent
     }
 
-    /// `PendingSuperblock` if the slice must end.
+    /// `Pending` if the slice must end.
     pub(crate) const fn poll(&self) -> Poll<()> {
         if self.spent < self.most {
             Poll::Ready(())

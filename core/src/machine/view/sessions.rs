@@ -42,7 +42,7 @@ pub struct WaitingView {
     pub waiter: WaiterView,
     /// The locks that it waits for.
     pub parts: LockSet,
-    /// Its position, as in [`PositionView::position`](crate::machine::PlaceView).
+    /// Its position, as in [`PositionView::position`](crate::machine::PositionView).
     pub position: u64,
 }
 

@@ -1,10 +1,11 @@
 //! Finds the channel for a worker: the first in its order that it accepts, and that no lock blocks.
 //!
 //! A search remembers why it skips a channel, and later searches do not visit that channel again. A
-//! blocked channel joins the group at its lock (`store/items/blocked_channels.rs`), and a rejected one gets verdicts
-//! (`store/items/worker_verdicts.rs`). Each such step counts towards the entry's allowance. A search that runs
-//! out of steps has no result, and is made again in a later entry. What is remembered never changes the
-//! result, but it decides in which entry that comes. So it is in the snapshot.
+//! blocked channel joins the group at its lock (`store/items/blocked_channels.rs`), and a rejected
+//! one gets verdicts (`store/items/worker_verdicts.rs`). Each such step counts towards the entry's
+//! allowance. A search that runs out of steps has no result, and is made again in a later entry. What
+//! is remembered never changes the result, but it decides in which entry that comes. So it is in the
+//! snapshot.
 //!
 //! A search merges the channels that wait at no lock with those of the open groups. If there are many of
 //! these, each search takes a channel out of each, so that it pays for a group only as often as channels

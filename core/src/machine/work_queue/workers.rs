@@ -138,7 +138,8 @@ impl Machine {
         }
     }
 
-    /// Marks the workers that accept a channel for [`Self::serve_marked_locks`], if the channel is ready.
+    /// Marks the workers that accept a channel for [`Self::serve_marked_locks`], if the channel is
+    /// ready.
     pub(super) fn mark_workers_of(&mut self, zone: ZoneId, channel: &[u8]) {
         let marked = self.workers_for_channel(zone, channel);
         self.woken.extend(marked);

@@ -1,8 +1,8 @@
 //! Applies decided entries within the budget of a round, so that pings and acknowledgements go out
 //! between them (rule 52).
 //!
-//! A round applies entries until it has done `Queues::apply_work`. The leader keeps each entry short
-//! (`machine/execute/cost.rs`), and the machine what an entry causes (rule 42).
+//! A round applies entries until it has done `QueueLimits::apply_work`. The leader keeps each entry
+//! short (`machine/execute/cost.rs`), and the machine what an entry causes (rule 42).
 
 use crate::base::ids::Slot;
 use crate::base::time::HostTime;

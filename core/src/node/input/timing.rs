@@ -10,7 +10,7 @@ pub struct RequestTiming {
     /// time of the node's step.
     pub arrived: Option<HostTime>,
     /// The log index of an answer that the client had when it sent this attempt. A change takes
-    /// effect within `REQUEST_PATIENCE` of that entry's time, or never.
+    /// effect within `REQUEST_TIMEOUT` of that entry's time, or never.
     pub sent_after: Option<Slot>,
     /// The number of the renewal that this one follows, or 0 for the grant. Only such a renewal
     /// moves the end of a lease earlier.

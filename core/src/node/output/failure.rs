@@ -38,7 +38,7 @@ pub enum Failure {
         "this server can't follow the cluster; the request may have taken effect or may yet: repeat it with the same key at another server"
     )]
     CutOff,
-    /// The request waited for `REQUEST_PATIENCE` at this server before the node got it. Nothing was
+    /// The request waited for `REQUEST_TIMEOUT` at this server before the node got it. Nothing was
     /// changed.
     #[error("the server was paused or blocked, and the request is too old; nothing was changed")]
     Stalled,

@@ -77,7 +77,8 @@ struct LaneState {
     work: usize,
     /// That work when this round began.
     work_before: usize,
-    /// Whether its budget has left queries over. It gets the next one from [`QueryBacklog::resume_lanes`].
+    /// Whether its budget has left queries over. It gets the next one from
+    /// [`QueryBacklog::resume_lanes`].
     is_resting: bool,
 }
 

@@ -3,7 +3,7 @@
 //! A proxy, a kernel buffer or a paused process can hold a request for any time. The log remembers
 //! a key for 60 s, so a later copy would be executed again. A client therefore names the log index
 //! of the last answer that it had when it sent the request. The request was sent after the time of
-//! that entry, and may take effect for `REQUEST_PATIENCE` from there.
+//! that entry, and may take effect for `REQUEST_TIMEOUT` from there.
 //!
 //! Why an index and not a time: a client's clock need not agree with any other, and the time that a
 //! server has heard can go back when a majority restarts. The time of an applied entry cannot. The
@@ -24,7 +24,7 @@ const RESOLUTION: Duration = Duration::from_millis(100);
 /// If the last entry is older than this, its index would leave a retry too little time.
 const RECENT_ENTRY_AGE_MAX: Duration = Duration::from_secs(5);
 
-/// The times of recently applied entries: about `REQUEST_PATIENCE / RESOLUTION` of them.
+/// The times of recently applied entries: about `REQUEST_TIMEOUT / RESOLUTION` of them.
 #[derive(Debug, Default)]
 pub(in crate::node) struct EntryTimes(VecDeque<(Slot, ClusterTime)>);
 

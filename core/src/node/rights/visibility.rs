@@ -40,8 +40,8 @@ impl Node {
         self.permitted_locks(by, Verb::Read).unwrap_or_default()
     }
 
-    /// Like [`Self::visible_locks`], for a query that has waited since its rights were checked. A client that
-    /// has lost them is refused: an empty answer would say that there is nothing.
+    /// Like [`Self::visible_locks`], for a query that has waited since its rights were checked. A
+    /// client that has lost them is refused: an empty answer would say that there is nothing.
     pub(in crate::node) fn visible_locks_for_query(
         &self,
         by: (&Identity, ZoneId),

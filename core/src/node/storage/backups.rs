@@ -27,7 +27,8 @@ impl PendingBackups {
 }
 
 impl Node {
-    /// Lets a request wait for the next snapshot. Returns false if [`Self::backup_reply`] has its answer.
+    /// Lets a request wait for the next snapshot. Returns false if [`Self::backup_reply`] has its
+    /// answer.
     pub(in crate::node) fn await_snapshot(&mut self, tag: Tag) -> bool {
         let waits = self.current_snapshot().is_none()
             && self.machine.scope() == StateScope::Full

@@ -28,7 +28,7 @@ use alloc::boxed::Box;
 use alloc::vec::Vec;
 use core::time::Duration;
 
-/// The newest complete snapshot on a disk, as `machine::snapshot::Restore` read it.
+/// The newest complete snapshot on a disk, as `machine::snapshot::SnapshotRestorer` read it.
 #[derive(Debug)]
 pub struct RestoredSnapshot {
     /// The snapshot.

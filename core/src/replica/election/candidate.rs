@@ -100,7 +100,7 @@ impl Preparing {
         }
     }
 
-    /// Whether promises may still come, or could within the last `TRY`.
+    /// Whether promises may still come, or could within the last `CANDIDATE_TIMEOUT`.
     pub(in crate::replica) fn is_awaiting_promises(&self, now: HostTime) -> bool {
         now.since(self.open_at) < CANDIDATE_TIMEOUT
     }

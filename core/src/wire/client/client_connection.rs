@@ -280,8 +280,8 @@ impl ClientConnection {
         Self { trace, ..self }
     }
 
-    /// Writes a request. For `RetryIdentity::Key` the key is `id`. Panics if a request in a session proves
-    /// a grant of another session.
+    /// Writes a request. For `RetryIdentity::Key` the key is `id`. Panics if a request in a session
+    /// proves a grant of another session.
     pub fn write_request(
         &mut self,
         id: RequestId,
@@ -292,7 +292,8 @@ impl ClientConnection {
         self.write_timed_request(id, client, ask, RequestTiming::default(), out);
     }
 
-    /// Like [`Self::write_request`], for a request that names the answer and the renewal that it follows.
+    /// Like [`Self::write_request`], for a request that names the answer and the renewal that it
+    /// follows.
     pub fn write_timed_request(
         &mut self,
         id: RequestId,

@@ -44,10 +44,11 @@ pub(super) struct OpenRequest {
 
 /// The server's half of a connection.
 ///
-/// The adapter reads bytes from a socket into a buffer, calls [`ServerConnection::read_requests`], passes the requests
-/// to the node, and passes the node's replies to [`ServerConnection::write_reply`]. Both write answers to `out`. If
-/// the adapter cannot send them fast enough, it stops reading. After the connection is closed, it
-/// tells the node that no client waits for the requests in [`ServerConnection::open_requests`] any more (`Input::Gone`).
+/// The adapter reads bytes from a socket into a buffer, calls [`ServerConnection::read_requests`],
+/// passes the requests to the node, and passes the node's replies to
+/// [`ServerConnection::write_reply`]. Both write answers to `out`. If the adapter cannot send them
+/// fast enough, it stops reading. After the connection is closed, it tells the node that no client
+/// waits for the requests in [`ServerConnection::open_requests`] any more (`Input::Gone`).
 #[derive(Debug)]
 pub struct ServerConnection {
     principal: Principal,

@@ -509,7 +509,7 @@ pub(crate) fn make_non_retry(operation: &mut Operation, keys: &[Key]) -> Option<
     Some(())
 }
 
-/// The name of an answer, as `words` lists it.
+/// The name of an answer, as `event_names` lists it.
 pub(crate) fn answer_name(answer: &Answer) -> &'static str {
     match answer {
         Answer::Granted(grant) if grant.replayed => "replayed",

@@ -2,7 +2,7 @@
 //!
 //! A claim waits for everything ahead of it, and for every holder with an incompatible mode. The
 //! service need not check all of them, but this model does. A session with one thread sends no
-//! request while it waits (`book` ensures that), so it has at most one waiting claim.
+//! request while it waits (`clients` ensures that), so it has at most one waiting claim.
 
 use super::{Ticket, Zone, compatible};
 use tenure_core::base::ids::{Fence, SessionId, TicketId};

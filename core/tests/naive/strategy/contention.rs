@@ -102,7 +102,7 @@ fn shrinking_capacity_steps() -> impl Strategy<Value = Vec<Step>> {
     Just(steps)
 }
 
-// Drawn numbers and their meaning, as `book` reads them.
+// Drawn numbers and their meaning, as `clients` reads them.
 const EXCLUSIVE: u8 = 0;
 const SHARED: u8 = 6;
 const LONG: u8 = 7;
