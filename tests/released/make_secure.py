@@ -17,7 +17,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
-# The address of `own_machine` in tests/src/network.rs.
+# The address of `add_remote_address` in tests/src/network.rs.
 HOST = "10.77.0.1"
 PORTS = (7600, 7610, 7620)
 LISTS = (
