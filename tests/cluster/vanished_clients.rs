@@ -8,6 +8,8 @@ use tenure_tests::network::in_network_namespace;
 
 /// How long the server may take to notice, as the manual says, with some time for a busy machine.
 const NOTICED: Duration = Duration::from_secs(30);
+/// Far below the 30 s for which a claim can keep its position without a caller.
+const DECIDED: Duration = Duration::from_secs(5);
 const LOCK: &str = "/v1/locks/a";
 
 /// The connection is cut without a reset or an end at either side. The lock does not go to the
@@ -45,7 +47,10 @@ fn a_lock_is_not_kept_for_a_machine_that_vanished() {
         }
         members.network().heal(1);
 
-        assert_eq!(ask("GET", &[])["waiting"], 0, "its caller is gone");
+        // The server logs the end of the connection before the log has decided the cancellation.
+        let healed = Instant::now();
+        wait_until("its caller is gone", || ask("GET", &[])["waiting"] == 0);
+        assert!(healed.elapsed() < DECIDED, "it was not cancelled at once");
         let token = held["token"].as_str().expect("it is granted");
         ask("DELETE", &[("Lock-Token", token)]);
         assert_eq!(ask("GET", &[])["state"], "free");
