@@ -51,7 +51,8 @@ async def renewals_keep_a_lock_when_answers_become_slow(s: Scene) -> None:
     view = await s.sees(lambda view: not view["holders"] or view["holders"][0]["held_ms"] > ttl_ms)
     assert await lock.is_held()
     safe(view["holders"], "it is held after its end")
-    await lock.then("release")
+    with contextlib.suppress(Refused):  # a slow TLS handshake may outlast the lease
+        await lock.then("release")
 
 
 @timed

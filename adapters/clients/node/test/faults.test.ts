@@ -242,7 +242,7 @@ test("a certificate for another host is not blamed on its authority", async (t) 
 });
 
 test("a lock is lost for its API key only if all servers refuse that", async (t) => {
-    const unknown = problem(401, "unauthenticated");
+    const [unknown, apiKey] = [problem(401, "unauthenticated"), `tnr_${"0".repeat(32)}_${"1".repeat(32)}`];
     const lagging = await mock(t, ({ method }) => (method === "PATCH" ? unknown : GRANT));
     const suspend = suspender(t);
     const current = await mock(t, (_, count) => {
@@ -250,7 +250,7 @@ test("a lock is lost for its API key only if all servers refuse that", async (t)
         suspend(1_300_000); // so that the next renewal is due at once
         return [200, { ttl_ms: 3_600_000 }];
     });
-    const client = new Client({ urls: [lagging.urls, current.urls], logger: { warn() {} } });
+    const client = new Client({ urls: [lagging.urls, current.urls], apiKey, logger: { warn() {} } });
     const { signal } = await client.lock("a", { ttl: "1h" });
     suspend(1_300_000);
     await once(signal, "abort");
