@@ -145,7 +145,9 @@ class _Attempts:
         if self._overdue and (answer := (yield from self._late_answer(0))):
             return answer
         timeout = max(min(self._timeout, self._left()), 0.001)
-        sent = _Sent((yield self._send(url, index, timeout)), server, url, at)
+        # A thread cannot read a late answer while it connects, so it must leave time for that.
+        to_connect = max(min(timeout, self._left() / 2), 0.001) if self._overdue else timeout
+        sent = _Sent((yield self._send(url, index, to_connect)), server, url, at)
         try:
             while True:
                 left = at + request.poll + timeout - now()
