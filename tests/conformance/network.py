@@ -92,6 +92,8 @@ class Network:
                 await self._look_for_effect()
             while connection in self._connections and self._is_blocked(connection, is_answer):
                 await self._changed.wait()
+            if is_answer and not data and self._answer_delay:
+                await asyncio.sleep(self._answer_delay)  # the end must not overtake the last bytes
             if not data or connection not in self._connections or sink.is_closing():
                 sink.close()
                 return
