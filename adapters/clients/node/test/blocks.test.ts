@@ -75,7 +75,8 @@ test("a cancelled call rejects with the reason of its signal", async () => {
 });
 
 test("dots are a name, and a capacity alone takes one permit", async () => {
-    await client.withLock("..", { capacity: 2 }, () => client.withLock("..", { capacity: 2, wait: 0 }, () => {}));
+    // Not "..", which the tests of the Python client lock at the same server.
+    await client.withLock(".", { capacity: 2 }, () => client.withLock(".", { capacity: 2, wait: 0 }, () => {}));
 });
 
 test("a mistake in the options is named", async () => {
