@@ -23,7 +23,7 @@ import tenure
 import tenure.testing
 
 # The contenders take turns, so that each meets the same load on the machine.
-ROUNDS, CYCLES = 10, 100
+ROUNDS, CYCLES = 50, 100
 Batch = Callable[[], object]
 
 
