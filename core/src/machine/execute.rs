@@ -53,10 +53,10 @@ impl Machine {
                 return done.unwrap_or_else(refused);
             }
             Operation::Release { key, fence, all } => {
-                self.release((zone, key, *fence), *all, from, events)
+                self.release(zone, key, *fence, *all, from, events)
             }
             Operation::Transfer { key, fence, to } => {
-                self.transfer_grant((zone, key, *fence), *to, events)
+                self.transfer_grant(zone, key, *fence, *to, events)
             }
             Operation::Cancel { ticket } => self.cancel_ticket(zone, *ticket, from, events),
             Operation::Confirm { ticket } => {
@@ -93,18 +93,16 @@ impl Machine {
             Operation::Write(write) => self.write_metadata(origin, command, write, events),
             Operation::Pass { key, fence } => self.pass_gate(zone, key, *fence),
             Operation::SetLimit { name, group, max } => {
-                self.set_limit(zone, (name, group, *max), events)
+                self.set_limit(zone, name, group, *max, events)
             }
             Operation::RemoveLimit { name } => self.remove_limit(zone, name, events),
             push @ Operation::Push { .. } => {
                 self.push_item((origin, zone), PushFields::from_operation(push), events)
             }
-            Operation::Complete { key, fence } => {
-                self.report_item((zone, key, *fence), None, events)
-            }
+            Operation::Complete { key, fence } => self.report_item(zone, key, *fence, None, events),
             Operation::FailAttempt { key, fence } | Operation::ReportFailure { key, fence, .. } => {
                 let failure = FailureReport::from_operation(&command.operation);
-                self.report_item((zone, key, *fence), Some(failure), events)
+                self.report_item(zone, key, *fence, Some(failure), events)
             }
             Operation::RetryItem { queue, item } => {
                 self.retry_item((origin, zone), (queue, *item), events)
@@ -135,13 +133,13 @@ impl Machine {
             Operation::Convert(convert) => return self.dry_run_conversion(zone, convert, session),
             Operation::Release { key, fence, all } => {
                 let is_known = command.client != RetryIdentity::None;
-                match self.plan_release((zone, key, *fence), *all, is_known)? {
+                match self.plan_release(zone, key, *fence, *all, is_known)? {
                     ReleasePlan::Grant(at) => vec![at],
                     ReleasePlan::Entry(_) | ReleasePlan::Already(_) => vec![],
                 }
             }
             Operation::Transfer { key, fence, to } => {
-                vec![self.plan_transfer((zone, key, *fence), *to)?.0]
+                vec![self.plan_transfer(zone, key, *fence, *to)?.0]
             }
             Operation::Force(force) => vec![self.plan_force(zone, force)?.0],
             Operation::Kill(Kill { session, .. }) => {
@@ -169,7 +167,7 @@ impl Machine {
                 no_grants_lost(self.plan_pass_gate(zone, key, *fence)?)
             }
             Operation::SetLimit { name, group, max } => {
-                no_grants_lost(self.plan_limit(zone, (name, group, *max))?)
+                no_grants_lost(self.plan_limit(zone, name, group, *max)?)
             }
             Operation::RemoveLimit { name } => no_grants_lost(self.require_limit(zone, name)?),
             push @ Operation::Push { .. } => {
@@ -178,7 +176,7 @@ impl Machine {
             Operation::Complete { key, fence }
             | Operation::FailAttempt { key, fence }
             | Operation::ReportFailure { key, fence, .. } => {
-                vec![self.plan_item_report((zone, key, *fence))?.0]
+                vec![self.plan_item_report(zone, key, *fence)?.0]
             }
             Operation::RetryItem { queue, item } | Operation::DropItem { queue, item } => {
                 no_grants_lost(self.require_idle_item(zone, queue, *item)?)
@@ -212,7 +210,7 @@ impl Machine {
     ) -> Result<(Answer, Option<RequestOutcome>), Refusal> {
         self.check_value_quota(command.zone, &acquire.parts)?;
         if acquire.parts.indirect().is_some() {
-            return self.acquire_indirect((origin, command, acquire), from);
+            return self.acquire_indirect(origin, command, acquire, from);
         }
         let (zone, session) = (command.zone, from.session());
         let found = self.refresh_and_find_locks(zone, &acquire.parts, events);
@@ -445,13 +443,15 @@ impl Machine {
 
     fn release(
         &mut self,
-        (zone, key, fence): (ZoneId, &Key, Fence),
+        zone: ZoneId,
+        key: &Key,
+        fence: Fence,
         all: bool,
         from: RequestSource,
         events: &mut Vec<Event>,
     ) -> Result<Answer, Refusal> {
         let is_known = !matches!(from, RequestSource::Anonymous);
-        let released = self.plan_release((zone, key, fence), all, is_known)?;
+        let released = self.plan_release(zone, key, fence, all, is_known)?;
         let (already, entered) = match released {
             ReleasePlan::Already(None) => (true, 0),
             ReleasePlan::Already(Some(dead)) => {
@@ -483,7 +483,9 @@ impl Machine {
     /// What a release would end, without changing anything.
     pub(super) fn plan_release(
         &self,
-        (zone, key, fence): (ZoneId, &Key, Fence),
+        zone: ZoneId,
+        key: &Key,
+        fence: Fence,
         all: bool,
         is_known: bool,
     ) -> Result<ReleasePlan, Refusal> {

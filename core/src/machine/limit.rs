@@ -120,7 +120,9 @@ impl Machine {
     pub(super) fn plan_limit(
         &self,
         zone: ZoneId,
-        (name, group, max): (&str, &Group, Option<u32>),
+        name: &str,
+        group: &Group,
+        max: Option<u32>,
     ) -> Result<(Limit, bool), Refusal> {
         let mut new = Limit {
             zone,
@@ -151,10 +153,12 @@ impl Machine {
     pub(super) fn set_limit(
         &mut self,
         zone: ZoneId,
-        limit: (&str, &Group, Option<u32>),
+        name: &str,
+        group: &Group,
+        max: Option<u32>,
         events: &mut Vec<Event>,
     ) -> Result<Answer, Refusal> {
-        let (limit, is_new) = self.plan_limit(zone, limit)?;
+        let (limit, is_new) = self.plan_limit(zone, name, group, max)?;
         let name = limit.name.clone();
         self.reviews.check_none_pending(zone, &name)?;
         if is_new && limit.overridden_name().is_some() {

@@ -226,7 +226,9 @@ impl Machine {
     /// The grant that a worker reports on, and its item.
     pub(super) fn plan_item_report(
         &self,
-        (zone, key, fence): (ZoneId, &Key, Fence),
+        zone: ZoneId,
+        key: &Key,
+        fence: Fence,
     ) -> Result<(Ref<Grant>, Ref<Item>), Refusal> {
         let grant = self.require_live_grant(zone, key, fence)?;
         let item = self.item_of(self.grants.at(grant));
@@ -237,11 +239,13 @@ impl Machine {
     /// item is done.
     pub(super) fn report_item(
         &mut self,
-        (zone, key, fence): (ZoneId, &Key, Fence),
+        zone: ZoneId,
+        key: &Key,
+        fence: Fence,
         failure: Option<FailureReport<'_>>,
         events: &mut Vec<Event>,
     ) -> Result<Answer, Refusal> {
-        let (grant, at) = self.plan_item_report((zone, key, fence))?;
+        let (grant, at) = self.plan_item_report(zone, key, fence)?;
         let item = self.items.at(at).id;
         let answer = if let Some(failure) = failure {
             self.record_item_failure(grant, failure);

@@ -74,7 +74,9 @@ impl ItemChecker {
     pub fn on_pushed(
         &mut self,
         (slot, id): (Slot, ItemId),
-        (channel, data, replace): (&Key, &Bytes, bool),
+        channel: &Key,
+        data: &Bytes,
+        replace: bool,
         errors: &mut Violations,
     ) {
         let others = self.all.values_mut();
@@ -97,7 +99,9 @@ impl ItemChecker {
     pub fn on_replaced(
         &mut self,
         (slot, id): (Slot, ItemId),
-        (channel, data, replace): (&Key, &Bytes, bool),
+        channel: &Key,
+        data: &Bytes,
+        replace: bool,
         errors: &mut Violations,
     ) {
         let item = self.all.get_mut(&id);

@@ -77,7 +77,9 @@ impl QueueOrderChecker {
     pub fn on_conversion_queued(
         &mut self,
         ticket: TicketId,
-        (zone, parts, came): (ZoneId, &LockSet, ClusterTime),
+        zone: ZoneId,
+        parts: &LockSet,
+        came: ClusterTime,
         errors: &mut Violations,
     ) {
         let turn = QueueKey::of_conversion(came, ticket);
@@ -185,7 +187,9 @@ impl QueueOrderChecker {
     /// A holder got a stronger mode at once. Checks that it delays no earlier conversion.
     pub fn on_converted_at_once(
         &self,
-        (zone, parts, came): (ZoneId, &LockSet, ClusterTime),
+        zone: ZoneId,
+        parts: &LockSet,
+        came: ClusterTime,
         errors: &mut Violations,
     ) {
         let turn = QueueKey::of_conversion(came, TicketId::new(u64::MAX));

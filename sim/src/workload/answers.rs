@@ -230,7 +230,7 @@ impl Client {
                 ttl_ms,
                 renewal,
                 ..
-            } => self.on_renewed((*fence, *ttl_ms, *renewal), (op.first_sent, slot), scene),
+            } => self.on_renewed(*fence, *ttl_ms, *renewal, (op.first_sent, slot), scene),
             Answer::Released { entered: 1.., .. } => {}
             Answer::Released { fence, already, .. } => {
                 let mark = [Mark::Released, Mark::ReleasedAlready][usize::from(*already)];
@@ -250,8 +250,7 @@ impl Client {
                 ttl_ms,
                 taken,
             } => {
-                let kept = (op.first_sent, *ttl_ms, slot);
-                self.on_kept_alive(*session, taken, kept, scene);
+                self.on_kept_alive(*session, taken, op.first_sent, *ttl_ms, slot, scene);
             }
             Answer::SessionClosed { session } => self.on_session_closed(*session, scene),
             Answer::Configured { mark } => self.config_seen = self.config_seen.max(mark.change),
@@ -346,7 +345,9 @@ impl Client {
         &mut self,
         id: SessionId,
         taken: &[TakenGrant],
-        (first_sent, ttl_ms, slot): (u64, u64, Slot),
+        first_sent: u64,
+        ttl_ms: u64,
+        slot: Slot,
         scene: &mut ClientContext<'_>,
     ) {
         scene.marks.hit(Mark::KeptAlive);

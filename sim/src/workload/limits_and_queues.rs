@@ -144,7 +144,7 @@ impl Client {
         self.looks += 1;
         let queue = QUEUES[self.looks as usize % QUEUES.len()];
         let parts = take_item_parts(queue, None, ChannelOrder::Oldest);
-        self.start_claim((parts, LAST_LEASE, false), scene);
+        self.start_claim(parts, LAST_LEASE, false, scene);
     }
 
     /// A request was answered that may be about an item.

@@ -37,7 +37,9 @@ impl Client {
     /// A renewal that was sent at `sent` was answered.
     pub(super) fn on_renewed(
         &mut self,
-        (fence, ttl_ms, number): (Fence, u64, Option<u32>),
+        fence: Fence,
+        ttl_ms: u64,
+        number: Option<u32>,
         (sent, slot): (u64, Slot),
         scene: &mut ClientContext<'_>,
     ) {

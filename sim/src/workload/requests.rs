@@ -304,7 +304,7 @@ impl Client {
             && is_direct
             && !by_permits
             && self.rand.chance(500_000);
-        self.start_claim((parts, life, reentrant), scene);
+        self.start_claim(parts, life, reentrant, scene);
         let may_vanish = life == Lifetime::Static && self.knobs.vanish_ppm > 0;
         if may_vanish && self.rand.chance(self.knobs.vanish_ppm) {
             self.crash(scene);
@@ -313,10 +313,11 @@ impl Client {
 
     pub(super) fn start_claim(
         &mut self,
-        claim: (LockSet, Lifetime, bool),
+        parts: LockSet,
+        life: Lifetime,
+        reentrant: bool,
         scene: &mut ClientContext<'_>,
     ) {
-        let (parts, life, reentrant) = claim;
         let waits = !scene.draining && self.rand.chance(self.knobs.wait_ppm);
         let any = self.any_of(&parts, reentrant);
         let acquire = Acquire {

@@ -105,8 +105,10 @@ fn guard_deadline(guard: &Guard) -> HostTime {
 
 /// Holds a lock for a while, at most as long as the client believes in it.
 async fn hold(id: u64, shared: &Shared, name: &str, reads: bool, mut guard: Guard) {
-    let terms = (reads, guard.fence(), guard_deadline(&guard));
-    shared.recorder().on_granted(clock::now(), name, id, terms);
+    let (fence, until) = (guard.fence(), guard_deadline(&guard));
+    shared
+        .recorder()
+        .on_granted(clock::now(), name, id, reads, fence, until);
     // Some clients hold a lock for longer than it lives without a renewal.
     let longest = if thread_rng().gen_bool(0.1) {
         8000

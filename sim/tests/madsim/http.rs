@@ -107,8 +107,10 @@ async fn run_lock_cycle(id: u64, shared: &Shared, browser: &mut HttpClient, name
     };
     let token = grant["token"].as_str().expect("a grant has a token");
     let fence = Fence::new(grant["fence"].as_u64().expect("a grant has a fence"));
-    let terms = (false, fence, sent.plus(TTL));
-    shared.recorder().on_granted(clock::now(), name, id, terms);
+    let until = sent.plus(TTL);
+    shared
+        .recorder()
+        .on_granted(clock::now(), name, id, false, fence, until);
     shared.recorder().http_grants += 1;
     let target = format!("/v1/locks/{name}");
     clock::sleep(random_ms(1, 600)).await;

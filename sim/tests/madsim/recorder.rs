@@ -37,7 +37,9 @@ impl Recorder {
         now: HostTime,
         key: &str,
         client: u64,
-        (shared, fence, until): (bool, Fence, HostTime),
+        shared: bool,
+        fence: Fence,
+        until: HostTime,
     ) {
         self.update_trace(now, key, client, fence.get());
         if until <= now {

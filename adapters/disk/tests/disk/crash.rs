@@ -106,8 +106,7 @@ fn every_crash_image_gives_the_synced_groups_and_at_most_the_next() {
                 let synced = FileEvent::FileSynced(path.clone());
                 assert_eq!(next, Some(&synced), "a group is synced before the next");
                 let atoms = bytes.len() / ATOM;
-                let whole =
-                    recover_torn_write(&files, dir.path(), (path, *offset, bytes), |_| true);
+                let whole = recover_torn_write(&files, dir.path(), path, *offset, bytes, |_| true);
                 assert!(whole.starts_with(&durable));
                 for image in 0..6 {
                     let mask = rng.next();
@@ -117,8 +116,7 @@ fn every_crash_image_gives_the_synced_groups_and_at_most_the_next() {
                         2 => atom < cut,
                         _ => mask >> (atom % 64) & 1 == 1,
                     };
-                    let found =
-                        recover_torn_write(&files, dir.path(), (path, *offset, bytes), kept);
+                    let found = recover_torn_write(&files, dir.path(), path, *offset, bytes, kept);
                     assert!(
                         found == durable || found == whole,
                         "{found:?} after {durable:?}"
@@ -142,7 +140,9 @@ fn every_crash_image_gives_the_synced_groups_and_at_most_the_next() {
 fn recover_torn_write(
     files: &Files,
     like: &Path,
-    (path, offset, bytes): (&Path, u64, &[u8]),
+    path: &Path,
+    offset: u64,
+    bytes: &[u8],
     kept: impl Fn(usize) -> bool,
 ) -> Vec<u64> {
     let mut torn = Files(files.0.clone());

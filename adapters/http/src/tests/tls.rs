@@ -289,12 +289,12 @@ fn what_lasts_ends_when_the_certificate_by_which_it_was_asked_is_worth_nothing()
                 .trust_client_cas(b"", b"")
                 .expect("it is nothing");
         };
-        assert_ends_with_cert(distrust, "certified", (&owner, &server, &world)).await;
+        assert_ends_with_cert(distrust, "certified", &owner, &server, &world).await;
         let rotate = || {
             let next = Secrets::new([9; 32]);
             server.authorities.replace(&next).expect("the key is good");
         };
-        assert_ends_with_cert(rotate, "root", (&server.root, &server, &world)).await;
+        assert_ends_with_cert(rotate, "root", &server.root, &server, &world).await;
     });
 }
 
@@ -302,7 +302,9 @@ fn what_lasts_ends_when_the_certificate_by_which_it_was_asked_is_worth_nothing()
 async fn assert_ends_with_cert(
     end: impl FnOnce(),
     lock: &str,
-    (owner, server, world): (&Dialer, &Server, &World),
+    owner: &Dialer,
+    server: &Server,
+    world: &World,
 ) {
     let by = (owner, server);
     let events = "GET /v1/events HTTP/1.1\r\nAccept: text/event-stream";

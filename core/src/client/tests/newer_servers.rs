@@ -10,7 +10,7 @@ use crate::wire::codes;
 
 impl World {
     /// The server answers with another value in a register of one byte.
-    fn answer_with(&mut self, reply: &Reply, (register, known, value): (u16, u8, u8)) {
+    fn answer_with(&mut self, reply: &Reply, register: u16, known: u8, value: u8) {
         let number = self.asked.remove(0).number;
         let (link, connection) = self.connection.as_mut().unwrap();
         let (link, mut out) = (*link, BytesMut::new());
@@ -64,10 +64,7 @@ fn an_event_of_a_new_kind_is_stepped_over() {
         is_cut: false,
     };
     let (slot, stamp) = (Slot::new(9), ClusterTime::ZERO);
-    world.answer_with(
-        &Reply::Events { page, slot, stamp },
-        (opcodes::EVENT, 12, 13),
-    );
+    world.answer_with(&Reply::Events { page, slot, stamp }, opcodes::EVENT, 12, 13);
     let heard = world.take_outputs();
     let [
         Output::Answer {
@@ -111,7 +108,9 @@ fn a_query_whose_answer_is_not_understood_fails_alone() {
     let (slot, stamp) = (Slot::new(9), ClusterTime::ZERO);
     world.answer_with(
         &Reply::Lock { view, slot, stamp },
-        (opcodes::LOCK_MODE, 1, 99),
+        opcodes::LOCK_MODE,
+        1,
+        99,
     );
     match failure_of(&world, call) {
         Some(Failed::Rejected(no)) => assert_eq!(no.code, codes::UNSUPPORTED.number),

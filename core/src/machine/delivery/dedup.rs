@@ -291,7 +291,7 @@ impl Machine {
                 id,
                 seq,
                 done_through,
-            } => self.execute_numbered(origin, command, (id, seq, done_through), events),
+            } => self.execute_numbered(origin, command, id, seq, done_through, events),
         }
     }
 
@@ -361,7 +361,9 @@ impl Machine {
         &mut self,
         origin: LogPosition,
         command: &Command,
-        (id, seq, done_through): (SessionId, RequestSeq, RequestSeq),
+        id: SessionId,
+        seq: RequestSeq,
+        done_through: RequestSeq,
         events: &mut Vec<Event>,
     ) -> Answer {
         let Some(at) = self.find_live_session(command.zone, id) else {

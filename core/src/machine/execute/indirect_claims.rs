@@ -187,7 +187,9 @@ impl Machine {
     /// Serves a new indirect claim, or queues it.
     pub(in crate::machine) fn acquire_indirect(
         &mut self,
-        (origin, command, acquire): (LogPosition, &Command, &Acquire),
+        origin: LogPosition,
+        command: &Command,
+        acquire: &Acquire,
         from: RequestSource,
     ) -> Result<(Answer, Option<RequestOutcome>), Refusal> {
         let (zone, asked) = (command.zone, acquire.requested_locks());

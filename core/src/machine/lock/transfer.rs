@@ -23,12 +23,14 @@ impl Machine {
     /// Ends a grant and serves this ticket before all others.
     pub(in crate::machine) fn transfer_grant(
         &mut self,
-        (zone, key, fence): (ZoneId, &Key, Fence),
+        zone: ZoneId,
+        key: &Key,
+        fence: Fence,
         to: TicketId,
         events: &mut Vec<Event>,
     ) -> Result<Answer, Refusal> {
         self.refresh_lock(zone, key, events);
-        let (grant, ticket) = self.plan_transfer((zone, key, fence), to)?;
+        let (grant, ticket) = self.plan_transfer(zone, key, fence, to)?;
         self.narrow_to_transferred_lock(ticket, grant);
         self.record_grant_event(grant, LockEventKind::Released, None);
         self.end_grant(grant, events);
@@ -47,7 +49,9 @@ impl Machine {
     /// Returns the grant and the ticket if the lock can be transferred.
     pub(in crate::machine) fn plan_transfer(
         &self,
-        (zone, key, fence): (ZoneId, &Key, Fence),
+        zone: ZoneId,
+        key: &Key,
+        fence: Fence,
         to: TicketId,
     ) -> Result<(Ref<Grant>, Ref<Ticket>), Refusal> {
         let grant = self.require_live_grant(zone, key, fence)?;

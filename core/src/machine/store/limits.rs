@@ -115,14 +115,18 @@ impl LimitRules {
             .map(Ref::raw)
     }
 
-    fn limit_at_node(&self, hash: u64, of: (ZoneId, Option<&str>, &[u8])) -> Option<Ref<Limit>> {
+    fn limit_at_node(
+        &self,
+        hash: u64,
+        zone: ZoneId,
+        overridden: Option<&str>,
+        group: &[u8],
+    ) -> Option<Ref<Limit>> {
         self.by_path.find(hash, |at| {
             let limit = self.table.at(at);
-            (
-                limit.zone,
-                limit.overridden_name(),
-                limit.group.as_key().as_bytes(),
-            ) == of
+            limit.zone == zone
+                && limit.overridden_name() == overridden
+                && limit.group.as_key().as_bytes() == group
         })
     }
 
@@ -130,7 +134,7 @@ impl LimitRules {
     pub(crate) fn find_same_group(&self, limit: &Limit) -> Option<&Limit> {
         let (_, hash) = path_hashes(self.hasher(), limit);
         let group = limit.group.as_key().as_bytes();
-        let found = self.limit_at_node(hash, (limit.zone, limit.overridden_name(), group));
+        let found = self.limit_at_node(hash, limit.zone, limit.overridden_name(), group);
         found.map(|at| self.table.at(at))
     }
 
@@ -181,8 +185,7 @@ impl LimitRules {
                 step.encode(&mut search.path);
                 let hash = self.hasher().hash(search.zone, &search.path);
                 let group = search.path.get(search.root..).unwrap_or_default();
-                if let Some(at) = self.limit_at_node(hash, (search.zone, search.overridden, group))
-                {
+                if let Some(at) = self.limit_at_node(hash, search.zone, search.overridden, group) {
                     self.add_found(search, at);
                 }
                 if self.is_inner_node(hash) {

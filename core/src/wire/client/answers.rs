@@ -210,7 +210,7 @@ pub(super) fn put_reply(out: &mut BytesMut, open: &OpenRequest, config: &Config,
             unheard: _,
         } => {
             put_item(out, item.as_deref());
-            put_decided(out, open.execute, (answer, *token, *slot), config)
+            put_decided(out, open.execute, answer, *token, *slot, config)
         }
         Reply::Lock { slot, stamp, .. }
         | Reply::Verdict { slot, stamp, .. }
@@ -380,7 +380,9 @@ const fn failure_opcode(execute: u16) -> u16 {
 fn put_decided(
     out: &mut BytesMut,
     execute: u16,
-    (answer, token, slot): (&Answer, Option<Token>, Slot),
+    answer: &Answer,
+    token: Option<Token>,
+    slot: Slot,
     config: &Config,
 ) -> u16 {
     let end = put_answer(out, answer);

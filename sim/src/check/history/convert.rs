@@ -29,8 +29,8 @@ impl History {
             }
             Answer::Granted(grant) => {
                 if let Some(parts) = self.changed_parts(command, convert) {
-                    let wanted = (command.zone, &parts, self.stamp);
-                    self.order.on_converted_at_once(wanted, errors);
+                    self.order
+                        .on_converted_at_once(command.zone, &parts, self.stamp, errors);
                 }
                 self.on_upgraded((convert.fence, grant), true, beliefs, errors);
                 marks.hit(Mark::HadMore);
@@ -99,8 +99,8 @@ impl History {
         errors: &mut Violations,
     ) {
         if let Some(parts) = self.changed_parts(command, convert) {
-            let wanted = (command.zone, &parts, self.stamp);
-            self.order.on_conversion_queued(ticket, wanted, errors);
+            self.order
+                .on_conversion_queued(ticket, command.zone, &parts, self.stamp, errors);
         }
         self.tickets.entry(ticket).or_insert_with(|| PendingClaim {
             command: command.clone(),

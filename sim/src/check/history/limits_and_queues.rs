@@ -70,12 +70,14 @@ impl History {
                     ..
                 },
             ) => {
-                let (pushed, push) = ((slot, *item), (channel, data, *replace));
+                let pushed = (slot, *item);
                 if *replaced {
                     marks.hit(Mark::ItemReplaced);
-                    self.items.on_replaced(pushed, push, errors);
+                    self.items
+                        .on_replaced(pushed, channel, data, *replace, errors);
                 } else {
-                    self.items.on_pushed(pushed, push, errors);
+                    self.items
+                        .on_pushed(pushed, channel, data, *replace, errors);
                 }
             }
             (Answer::Completed { item }, Operation::Complete { fence, .. })

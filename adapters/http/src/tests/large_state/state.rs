@@ -237,7 +237,7 @@ const USERS: [(&str, Verb, &str); 3] = [
     ("batch", Verb::Lock, "path/*"),
 ];
 
-fn add_user((user, verb, locks): (&str, Verb, &str)) -> Change {
+fn add_user(user: &str, verb: Verb, locks: &str) -> Change {
     Change::ApiKey {
         user: user.into(),
         hash: KeyHash::of(user),
@@ -270,8 +270,8 @@ impl LargeState {
         // The test adds items to a queue of the largest size.
         limits.machine.queue_items *= 2;
         let mut rig = Rig::new(limits);
-        for user in USERS {
-            rig.configure(&add_user(user));
+        for (user, verb, locks) in USERS {
+            rig.configure(&add_user(user, verb, locks));
         }
         rig.fill_limits();
         let session = session(&rig.fill(1, |_| open_session("owner".into())));

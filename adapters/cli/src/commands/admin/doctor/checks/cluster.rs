@@ -21,7 +21,9 @@ const STUCK_MS: u64 = 600_000;
 pub(super) fn run_checks(found: &ClusterFindings) -> Vec<Check> {
     let mut checks = vec![check_config_versions(&found.servers)];
     checks.extend(found.config.members.iter().flat_map(check_member_addresses));
-    checks.extend(found.moved.iter().map(moved_server_finding));
+    for (id, configured, own) in &found.moved {
+        checks.push(moved_server_finding(*id, configured, own));
+    }
     checks.extend(check_zones(&found.config.zones));
     checks.extend(found.locks.iter().filter_map(check_stuck_lock));
     checks.extend(check_api_key_expiry(&found.users));
@@ -66,7 +68,7 @@ fn check_member_addresses(member: &ReportedMember) -> impl Iterator<Item = Check
     })
 }
 
-fn moved_server_finding((id, configured, own): &(u64, String, String)) -> Check {
+fn moved_server_finding(id: u64, configured: &str, own: &str) -> Check {
     let what = format!(
         "server {id} listens for other servers at {own}, but is configured as {configured}"
     );
