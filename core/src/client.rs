@@ -439,7 +439,7 @@ impl Client {
         match input {
             Input::Tick => {}
             Input::Flush => self.flush(),
-            Input::Call { call, want } => self.on_call(call, want),
+            Input::Call { call, want: client_call } => self.on_call(call, client_call),
             Input::Abandon { call } => self.abandon_call(call),
             Input::Check { fence } => self.recheck_grant(fence),
             Input::Forget { fence } => drop(self.take_for_release(fence)),
@@ -504,10 +504,10 @@ impl Client {
     /// Notes the configuration that a server reported, unless it is older than the known one.
     /// Another hash for the same change is news too, since it means that the servers are forked.
     fn update_config_version(&mut self) {
-        let heard = self.caller.config_version();
+        let reported = self.caller.config_version();
         let is_old =
-            |heard: &ConfigVersion| self.config.is_some_and(|known| heard.change < known.change);
-        self.config = heard.filter(|heard| !is_old(heard)).or(self.config);
+            |reported: &ConfigVersion| self.config.is_some_and(|known| reported.change < known.change);
+        self.config = reported.filter(|reported| !is_old(reported)).or(self.config);
     }
 
     fn flush(&mut self) {
@@ -525,10 +525,10 @@ impl Client {
         self.incoming.extend_from_slice(bytes);
         loop {
             match self.caller.read_response(&mut self.incoming) {
-                Ok(Some(heard)) => {
+                Ok(Some(response)) => {
                     self.update_config_version();
                     self.log_index = self.caller.log_index().unwrap_or(self.log_index);
-                    self.on_response(heard.id, heard.message);
+                    self.on_response(response.id, response.message);
                 }
                 Ok(None) => return,
                 Err(error) => self.on_undecodable_response(error),

@@ -237,10 +237,10 @@ impl Config {
     /// Whether `node` is at the preferred location of the leader. `au.perth` includes
     /// `au.perth.dh4`. False for all if no location is preferred.
     pub fn is_preferred_leader(&self, node: NodeId) -> bool {
-        let wanted = &*self.shared.policy.leader_location;
+        let preferred = &*self.shared.policy.leader_location;
         let member = self.shared.member(node);
-        let rest = member.and_then(|member| member.location.strip_prefix(wanted));
-        !wanted.is_empty() && rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('.'))
+        let rest = member.and_then(|member| member.location.strip_prefix(preferred));
+        !preferred.is_empty() && rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('.'))
     }
 
     /// How many votes are a majority.

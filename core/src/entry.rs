@@ -288,12 +288,12 @@ impl EntryBuilder {
     /// Adds `command`. Returns false, and adds nothing, if it does not fit.
     #[must_use]
     pub fn push(&mut self, command: &[u8]) -> bool {
-        let room = ENTRY_BYTES_MAX - self.bytes.len();
+        let available = ENTRY_BYTES_MAX - self.bytes.len();
         let Ok(len) = u32::try_from(command.len()) else {
             return false;
         };
         if command.len() > COMMAND_BYTES_MAX
-            || command.len() + 4 > room
+            || command.len() + 4 > available
             || self.len() >= ENTRY_COMMANDS_MAX
         {
             return false;

@@ -390,18 +390,18 @@ impl Node {
 
     /// Checks every invariant. This takes time in proportion to the size of the state.
     pub fn audit(&self) -> Result<(), Violation> {
-        let violation = |room: &'static str| {
-            move |what: &str| Violation {
-                room,
-                what: what.into(),
+        let violation = |component: &'static str| {
+            move |message: &str| Violation {
+                room: component,
+                what: message.into(),
             }
         };
         self.replica.audit().map_err(violation("replica"))?;
         self.pending.audit().map_err(violation("node"))?;
         self.watches.audit().map_err(violation("node"))?;
-        self.machine.audit().map_err(|what| Violation {
+        self.machine.audit().map_err(|message| Violation {
             room: "machine",
-            what: alloc::format!("{what}"),
+            what: alloc::format!("{message}"),
         })
     }
 

@@ -296,13 +296,13 @@ impl Replica {
                 self.on_pre_vote_reply(from, ballot, granted, promised, out),
             Message::Prepare { ballot, from: first, goes_on } =>
                 self.on_prepare(from, ballot, (first, goes_on), out),
-            Message::Promise { ballot, first, next, decided, heard, started, reports } =>
-                self.on_promise(from, ballot, PromisePart { first, next, decided, heard, started, reports }, out),
+            Message::Promise { ballot, first, next, decided, heard: observed, started, reports } =>
+                self.on_promise(from, ballot, PromisePart { first, next, decided, heard: observed, started, reports }, out),
             Message::Accept { ballot, base, first, entries, commit } =>
                 self.on_accept(from, AcceptHeader { ballot, base, first, commit }, entries, out),
             Message::Accepted { ballot, upto } => self.on_accepted(from, ballot, upto, out),
-            Message::Nack { ballot, promised, want } =>
-                self.on_nack(from, ballot, promised, want, out),
+            Message::Nack { ballot, promised, want: missing } =>
+                self.on_nack(from, ballot, promised, missing, out),
             Message::CatchUp { from: slot } => self.on_catch_up(from, slot, out),
             Message::Decided { first, entries, decided } =>
                 self.on_decided(from, first, entries, decided, out),
@@ -501,10 +501,10 @@ impl Replica {
 
     fn report_leader_change(&mut self, out: &mut Vec<Effect>) {
         let leader = self.leader();
-        let told = leader.map(|_| self.ballot());
-        if told != self.told {
-            self.told = told;
-            out.push(match told.filter(|_| self.is_leader()) {
+        let reported = leader.map(|_| self.ballot());
+        if reported != self.told {
+            self.told = reported;
+            out.push(match reported.filter(|_| self.is_leader()) {
                 Some(ballot) => Effect::Leading { ballot },
                 None => Effect::Following { leader },
             });

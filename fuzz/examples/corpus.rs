@@ -385,8 +385,8 @@ fn add_random_inputs(target: &str, kinds: u8, of_each: u64, len: u64) -> io::Res
     for kind in 0..kinds {
         for number in 0..of_each {
             let mut rng = Rng::new(Seed::new(u64::from(kind) << 32 | number));
-            let drawn = (0..=len / 4 + rng.below(len)).map(|_| rng.next().to_le_bytes()[0]);
-            let bytes: Vec<u8> = std::iter::once(kind).chain(drawn).collect();
+            let random = (0..=len / 4 + rng.below(len)).map(|_| rng.next().to_le_bytes()[0]);
+            let bytes: Vec<u8> = std::iter::once(kind).chain(random).collect();
             add_input(target, &format!("kind_{kind}_draw_{number}"), &bytes)?;
         }
     }

@@ -37,12 +37,12 @@ impl<'a> Choices<'a> {
     /// Reads a number below `bound`, which is at most 65,536.
     pub(crate) fn below(&mut self, bound: usize) -> usize {
         assert!(bound > 0, "there is something to choose from");
-        let drawn = if bound <= 256 {
+        let value = if bound <= 256 {
             u64::from(self.byte())
         } else {
             self.two_bytes()
         };
-        usize::try_from(drawn).expect("16 bits fit") % bound
+        usize::try_from(value).expect("16 bits fit") % bound
     }
 
     /// Reads a number that is small, or near an end of its range.

@@ -42,17 +42,17 @@ fn sample_config() -> Config {
 fn server_connection(config: &Config) -> ServerConnection {
     let mut out = BytesMut::new();
     let mut server = ServerConnection::new(Principal::Local, config, &mut out);
-    let mut said = BytesMut::from(&b"\x20\x02\0\0\0\x3f"[..]);
-    let ask = ClientRequest::Resume {
+    let mut input = BytesMut::from(&b"\x20\x02\0\0\0\x3f"[..]);
+    let request = ClientRequest::Resume {
         session: SESSION,
         secret: Token([3; 32]),
     };
-    ClientConnection::default().write_request(ID, &RetryIdentity::None, &ask, &mut said);
-    said.extend_from_slice(b"\x20\x02\0\0\0\0");
-    let mut asked = Vec::new();
-    let read = server.read_requests(config, &mut said, &mut asked, &mut out);
-    assert_eq!((read, asked.len()), (Ok(()), 1), "one request was made");
-    assert!(server.write_reply(config, asked[0].number, &Reply::Resumed, &mut out));
+    ClientConnection::default().write_request(ID, &RetryIdentity::None, &request, &mut input);
+    input.extend_from_slice(b"\x20\x02\0\0\0\0");
+    let mut requests = Vec::new();
+    let read = server.read_requests(config, &mut input, &mut requests, &mut out);
+    assert_eq!((read, requests.len()), (Ok(()), 1), "one request was made");
+    assert!(server.write_reply(config, requests[0].number, &Reply::Resumed, &mut out));
     server
 }
 
@@ -69,11 +69,11 @@ fn decode_requests(
     server: &mut ServerConnection,
     pieces: &[&[u8]],
 ) -> DecodedRequests {
-    let (mut asked, mut answered) = (Vec::new(), BytesMut::new());
+    let (mut requests, mut answered) = (Vec::new(), BytesMut::new());
     let (mut buffer, mut end) = (BytesMut::new(), Ok(()));
     for piece in pieces {
         buffer.extend_from_slice(piece);
-        end = server.read_requests(config, &mut buffer, &mut asked, &mut answered);
+        end = server.read_requests(config, &mut buffer, &mut requests, &mut answered);
         if end.is_err() {
             break;
         }
@@ -82,7 +82,7 @@ fn decode_requests(
         check_pending_is_bounded(&buffer);
     }
     DecodedRequests {
-        asked,
+        asked: requests,
         answered,
         end,
     }
@@ -111,9 +111,9 @@ fn check_pending_is_bounded(rest: &[u8]) {
 /// Reads `bytes` as the input of a server. The first byte chooses the size of the pieces in which
 /// they arrive.
 pub fn requests(bytes: &[u8]) {
-    let mut draw = Choices::new(bytes);
-    let piece = 1 + draw.below(64);
-    let stream = draw.rest();
+    let mut choices = Choices::new(bytes);
+    let piece = 1 + choices.below(64);
+    let stream = choices.rest();
     let config = sample_config();
     let mut edge_whole = server_connection(&config);
     let whole = memory_limit::with_memory_limit(stream.len(), MEMORY_FACTOR, || {
@@ -141,18 +141,18 @@ pub fn requests(bytes: &[u8]) {
     }
     // A client understands everything that the server sent.
     let mut caller = ClientConnection::default();
-    while let Some(heard) = caller
+    while let Some(response) = caller
         .read_response(&mut out)
         .expect("our own answers are right")
     {
         let known = matches!(
-            heard.message,
+            response.message,
             ServerMessage::Hello { .. }
                 | ServerMessage::Pong
                 | ServerMessage::Reset
                 | ServerMessage::Rejected(_)
         );
-        assert!(known, "nothing was decided: {heard:?}");
+        assert!(known, "nothing was decided: {response:?}");
     }
     assert!(out.is_empty(), "no answer is cut off");
 }
@@ -160,8 +160,8 @@ pub fn requests(bytes: &[u8]) {
 /// Checks that a client of this version could have sent the request.
 fn check_request_round_trip(config: &Config, one: &IncomingRequest) {
     // The zone, the user and the trace stay for a whole connection.
-    let (client, ask) = (&one.request.client, strip_zone_wrapper(&one.request.ask));
-    if matches!(ask, ClientRequest::Me) {
+    let (client, call) = (&one.request.client, strip_zone_wrapper(&one.request.ask));
+    if matches!(call, ClientRequest::Me) {
         return; // it has the hash of an API key alone
     }
     let id = if let RetryIdentity::Key(key) = client {
@@ -169,20 +169,20 @@ fn check_request_round_trip(config: &Config, one: &IncomingRequest) {
     } else {
         ID
     };
-    let mut said = BytesMut::new();
-    ClientConnection::default().write_request(id, client, ask, &mut said);
-    let again = decode_requests(config, &mut server_connection(config), &[&said]);
+    let mut encoded = BytesMut::new();
+    ClientConnection::default().write_request(id, client, call, &mut encoded);
+    let again = decode_requests(config, &mut server_connection(config), &[&encoded]);
     assert_eq!(again.asked.len(), 1, "one request is one request");
     let request = &again.asked[0].request;
-    assert_eq!((&request.client, &request.ask), (client, ask), "said again");
+    assert_eq!((&request.client, &request.ask), (client, call), "said again");
     assert!(again.answered.is_empty(), "and it is right");
 }
 
-fn strip_zone_wrapper(ask: &ClientRequest) -> &ClientRequest {
-    if let ClientRequest::Elsewhere { ask, .. } = ask {
-        ask
+fn strip_zone_wrapper(request: &ClientRequest) -> &ClientRequest {
+    if let ClientRequest::Elsewhere { ask: request, .. } = request {
+        request
     } else {
-        ask
+        request
     }
 }
 
@@ -195,30 +195,30 @@ struct DecodedResponses {
 
 fn decode_responses(pieces: &[&[u8]]) -> DecodedResponses {
     let (mut caller, mut buffer) = (ClientConnection::default(), BytesMut::new());
-    let mut heard = Vec::new();
+    let mut responses = Vec::new();
     for piece in pieces {
         buffer.extend_from_slice(piece);
         loop {
             match caller.read_response(&mut buffer) {
-                Ok(Some(message)) => heard.push(message),
+                Ok(Some(message)) => responses.push(message),
                 Ok(None) => break,
                 Err(error) => {
                     let end = Err(error);
-                    return DecodedResponses { heard, end };
+                    return DecodedResponses { heard: responses, end };
                 }
             }
         }
     }
     let end = Ok(());
-    DecodedResponses { heard, end }
+    DecodedResponses { heard: responses, end }
 }
 
 /// Reads `bytes` as the input of a client. The first byte chooses the size of the pieces in which
 /// they arrive.
 pub fn answers(bytes: &[u8]) {
-    let mut draw = Choices::new(bytes);
-    let piece = 1 + draw.below(64);
-    let stream = draw.rest();
+    let mut choices = Choices::new(bytes);
+    let piece = 1 + choices.below(64);
+    let stream = choices.rest();
     let whole = memory_limit::with_memory_limit(stream.len(), MEMORY_FACTOR, || {
         decode_responses(&[stream])
     });
@@ -228,10 +228,10 @@ pub fn answers(bytes: &[u8]) {
         decode_responses(&pieces),
         "a stream means the same however it comes"
     );
-    for heard in whole.heard.into_iter().take(ROUND_TRIPS_MAX) {
+    for response in whole.heard.into_iter().take(ROUND_TRIPS_MAX) {
         // A message in another encoding is written in the encoding of this version, which does not
         // change any more.
-        if let Some(once) = round_trip_message(&heard.message) {
+        if let Some(once) = round_trip_message(&response.message) {
             let twice = round_trip_message(&once).expect("what was said can be said again");
             assert_eq!(once, twice, "written and read back");
         }
@@ -265,8 +265,8 @@ fn round_trip_message(message: &ServerMessage) -> Option<ServerMessage> {
         ServerMessage::Locks(ReadPoint { slot, stamp, .. }, page) => {
             Reply::Locks { page, slot, stamp }
         }
-        ServerMessage::Position(ReadPoint { slot, stamp, .. }, place) => {
-            Reply::Position { place, slot, stamp }
+        ServerMessage::Position(ReadPoint { slot, stamp, .. }, position) => {
+            Reply::Position { place: position, slot, stamp }
         }
         ServerMessage::Limits(ReadPoint { slot, stamp, .. }, page) => {
             let page = Ok(page);
@@ -303,19 +303,19 @@ fn round_trip_message(message: &ServerMessage) -> Option<ServerMessage> {
 fn round_trip_reply(reply: &Reply) -> ServerMessage {
     let config = sample_config();
     let mut server = server_connection(&config);
-    let mut said = BytesMut::new();
+    let mut input = BytesMut::new();
     ClientConnection::default().write_request(
         ID,
         &RetryIdentity::None,
         &ClientRequest::Servers,
-        &mut said,
+        &mut input,
     );
-    let asked = decode_requests(&config, &mut server, &[&said]).asked;
+    let requests = decode_requests(&config, &mut server, &[&input]).asked;
     let mut out = BytesMut::new();
-    assert!(server.write_reply(&config, asked[0].number, reply, &mut out));
-    let mut heard = decode_responses(&[&out]);
-    assert_eq!(heard.end, Ok(()), "our own answers are right");
-    let one = heard.heard.pop().expect("one answer was given");
-    assert_eq!((one.id, heard.heard.len()), (ID, 0), "to one request");
+    assert!(server.write_reply(&config, requests[0].number, reply, &mut out));
+    let mut decoded = decode_responses(&[&out]);
+    assert_eq!(decoded.end, Ok(()), "our own answers are right");
+    let one = decoded.heard.pop().expect("one answer was given");
+    assert_eq!((one.id, decoded.heard.len()), (ID, 0), "to one request");
     one.message
 }

@@ -28,11 +28,11 @@ const MEMORY_FACTOR: u64 = 256;
 
 /// The first byte chooses whether the others are a history or the content of a snapshot.
 pub fn snapshot(bytes: &[u8]) {
-    let mut draw = Choices::new(bytes);
-    if draw.byte().is_multiple_of(2) {
-        check_random_history(&mut draw);
+    let mut choices = Choices::new(bytes);
+    if choices.byte().is_multiple_of(2) {
+        check_random_history(&mut choices);
     } else {
-        check_arbitrary_content(draw.rest());
+        check_arbitrary_content(choices.rest());
     }
 }
 
@@ -81,8 +81,8 @@ fn check_machine_continues(machine: &mut Machine) {
 
 /// Writes a snapshot while a random history continues, and reads it back, unchanged and with a
 /// changed byte.
-fn check_random_history(draw: &mut Choices<'_>) {
-    let chunk_bytes = 1 + draw.below(300);
+fn check_random_history(choices: &mut Choices<'_>) {
+    let chunk_bytes = 1 + choices.below(300);
     let limits = Limits {
         snapshot_chunk_bytes: chunk_bytes,
         ..Limits::default()
@@ -91,25 +91,25 @@ fn check_random_history(draw: &mut Choices<'_>) {
         machine: Machine::with_limits_and_seed(limits, Seed::new(0)),
         ..RandomHistory::default()
     };
-    for _ in 0..draw.below(STEPS_MAX) {
-        log.apply_random_command(draw);
+    for _ in 0..choices.below(STEPS_MAX) {
+        log.apply_random_command(choices);
     }
     let full = log.machine.state_hash();
     log.machine.begin_snapshot();
     let (mut bytes, mut id) = (Vec::new(), None);
     while id.is_none() {
-        match log.machine.write_snapshot_slice(1 + draw.below(64)) {
+        match log.machine.write_snapshot_slice(1 + choices.below(64)) {
             Some(SnapshotSlice::Chunk { bytes: chunk, .. }) => bytes.extend_from_slice(&chunk),
             Some(SnapshotSlice::Done { id: done, .. }) => id = Some(done),
-            Some(SnapshotSlice::More) => log.apply_random_command(draw),
+            Some(SnapshotSlice::More) => log.apply_random_command(choices),
             None => panic!("a snapshot is open until it is done"),
         }
     }
     let id = id.expect("the loop ended");
     let machine = restore_machine(id, &bytes, chunk_bytes).expect("what was written is read");
     assert_eq!(machine.state_hash(), full, "it is what it was");
-    let at = draw.below(bytes.len().min(1 << 16));
-    let change = draw.byte();
+    let at = choices.below(bytes.len().min(1 << 16));
+    let change = choices.byte();
     bytes[at] ^= change;
     let again = restore_machine(id, &bytes, chunk_bytes);
     assert_eq!(again.is_ok(), change == 0, "a name is that of its bytes");
@@ -162,26 +162,26 @@ struct RandomHistory {
 
 impl RandomHistory {
     /// Applies an entry with one random command.
-    fn apply_random_command(&mut self, draw: &mut Choices<'_>) {
-        self.ms += [0, 0, 1, 400, 1000, 6000, 61_000][draw.below(7)];
+    fn apply_random_command(&mut self, choices: &mut Choices<'_>) {
+        self.ms += [0, 0, 1, 400, 1000, 6000, 61_000][choices.below(7)];
         let stamp = ClusterTime::ZERO.plus(Duration::from_millis(self.ms));
         self.seq += 1;
-        let client = match draw.below(3) {
+        let client = match choices.below(3) {
             0 => RetryIdentity::None,
-            1 => RetryIdentity::Key(RequestId::new(u128::from(draw.byte() % 8))),
-            _ => self.random_identity(draw),
+            1 => RetryIdentity::Key(RequestId::new(u128::from(choices.byte() % 8))),
+            _ => self.random_identity(choices),
         };
         let command = Command {
             validity: Validity::ALWAYS,
-            zone: ZoneId::new(u32::from(draw.byte() == 1)),
+            zone: ZoneId::new(u32::from(choices.byte() == 1)),
             principal: Bytes::from_static(b"ann"),
             client,
             command_id: CommandId {
-                node: NodeId::new(1 + u64::from(draw.byte() % 3)),
+                node: NodeId::new(1 + u64::from(choices.byte() % 3)),
                 boot: Boot::new(1),
                 seq: self.seq,
             },
-            operation: self.random_operation(draw, client),
+            operation: self.random_operation(choices, client),
         };
         let entry = Entry::new(EntryKind::Batch, stamp, &[log_codec::encode(&command)]);
         let mut events = Vec::new();
@@ -190,9 +190,9 @@ impl RandomHistory {
         events.iter().for_each(|event| self.record_event(event));
     }
 
-    fn random_identity(&self, draw: &mut Choices<'_>) -> RetryIdentity {
-        let seq = u64::from(draw.byte() % 12);
-        let Some(id) = pick_recent(&self.sessions, draw) else {
+    fn random_identity(&self, choices: &mut Choices<'_>) -> RetryIdentity {
+        let seq = u64::from(choices.byte() % 12);
+        let Some(id) = pick_recent(&self.sessions, choices) else {
             return RetryIdentity::None;
         };
         RetryIdentity::Session {
@@ -202,17 +202,17 @@ impl RandomHistory {
         }
     }
 
-    fn random_operation(&self, draw: &mut Choices<'_>, client: RetryIdentity) -> Operation {
-        let key = Key::from_path(["a", "b", "c"][draw.below(3)]).expect("it is a path");
-        let ttl_ms = [500, 1000, 60_000][draw.below(3)];
-        match draw.below(11) {
+    fn random_operation(&self, choices: &mut Choices<'_>, client: RetryIdentity) -> Operation {
+        let key = Key::from_path(["a", "b", "c"][choices.below(3)]).expect("it is a path");
+        let ttl_ms = [500, 1000, 60_000][choices.below(3)];
+        match choices.below(11) {
             0..=4 => Operation::Acquire(Acquire {
-                wait_ms: [0, 600, 70_000][draw.below(3)],
-                holder: Bytes::from_static([b"".as_slice(), b"h"][draw.below(2)]),
-                delay_ms: [0, 0, 700][draw.below(3)],
+                wait_ms: [0, 600, 70_000][choices.below(3)],
+                holder: Bytes::from_static([b"".as_slice(), b"h"][choices.below(2)]),
+                delay_ms: [0, 0, 700][choices.below(3)],
                 ..Acquire::of(
-                    random_lock_set(key, draw),
-                    match (draw.below(3), client) {
+                    random_lock_set(key, choices),
+                    match (choices.below(3), client) {
                         (0, _) => Lifetime::Static,
                         (1, RetryIdentity::Session { .. }) => Lifetime::Session,
                         _ => Lifetime::Lease { ttl_ms },
@@ -221,27 +221,27 @@ impl RandomHistory {
             }),
             5 => Operation::Release {
                 key,
-                fence: pick_recent(&self.fences, draw).unwrap_or_default(),
-                all: draw.below(4) == 0,
+                fence: pick_recent(&self.fences, choices).unwrap_or_default(),
+                all: choices.below(4) == 0,
             },
             6 => Operation::Confirm {
-                ticket: pick_recent(&self.tickets, draw).unwrap_or_default(),
+                ticket: pick_recent(&self.tickets, choices).unwrap_or_default(),
             },
             7 => Operation::Cancel {
-                ticket: pick_recent(&self.tickets, draw).unwrap_or_default(),
+                ticket: pick_recent(&self.tickets, choices).unwrap_or_default(),
             },
             8 => Operation::OpenSession {
                 ttl_ms,
-                identifier: Bytes::from_static([b"".as_slice(), b"i", b"j"][draw.below(3)]),
+                identifier: Bytes::from_static([b"".as_slice(), b"i", b"j"][choices.below(3)]),
                 threads: false,
                 grace_ms: None,
             },
             9 => Operation::Resize {
                 key,
-                capacity: [1, 3, 4][draw.below(3)],
+                capacity: [1, 3, 4][choices.below(3)],
             },
             _ => Operation::CloseSession {
-                session: pick_recent(&self.sessions, draw).unwrap_or_default(),
+                session: pick_recent(&self.sessions, choices).unwrap_or_default(),
             },
         }
     }
@@ -271,8 +271,8 @@ const MODES: [Mode; 8] = [
 ];
 
 /// A claim for `key`, and in one of four cases for further keys.
-fn random_lock_set(key: Key, draw: &mut Choices<'_>) -> LockSet {
-    let mut mode = || MODES[draw.below(MODES.len())];
+fn random_lock_set(key: Key, choices: &mut Choices<'_>) -> LockSet {
+    let mut mode = || MODES[choices.below(MODES.len())];
     let mut parts = vec![Part { key, mode: mode() }];
     let (all, more) = (mode(), mode());
     if (all, more) == (Mode::Shared, Mode::Shared) {
@@ -287,7 +287,7 @@ fn random_lock_set(key: Key, draw: &mut Choices<'_>) -> LockSet {
 }
 
 /// Chooses one of the last values.
-fn pick_recent<T: Copy>(from: &[T], draw: &mut Choices<'_>) -> Option<T> {
-    let back = draw.below(from.len().clamp(1, 8));
+fn pick_recent<T: Copy>(from: &[T], choices: &mut Choices<'_>) -> Option<T> {
+    let back = choices.below(from.len().clamp(1, 8));
     from.iter().rev().nth(back).copied()
 }

@@ -12,9 +12,9 @@ const CLUSTER: ClusterId = ClusterId(*b"0123456789abcdef");
 /// name.
 pub fn snapshot_file(bytes: &[u8]) {
     let number = |at: Option<usize>| {
-        let place = at.and_then(|at| bytes.get(at..at + 8));
-        place.map_or(0, |place| {
-            u64::from_le_bytes(place.try_into().expect("eight bytes"))
+        let field = at.and_then(|at| bytes.get(at..at + 8));
+        field.map_or(0, |field| {
+            u64::from_le_bytes(field.try_into().expect("eight bytes"))
         })
     };
     let id = SnapshotId {
@@ -35,9 +35,9 @@ pub fn snapshot_file(bytes: &[u8]) {
     again.extend_from_slice(&end);
     assert_eq!(again, bytes, "what is read would be written the same");
     for (index, chunk) in (0..).zip(&chunks) {
-        let place = contents.chunk_range(index).expect("each chunk has a place");
-        let at = usize::try_from(place.offset).expect("it is in memory");
-        let payload = contents.checked_payload(index, &bytes[at..at + place.bytes]);
+        let field = contents.chunk_range(index).expect("each chunk has a place");
+        let at = usize::try_from(field.offset).expect("it is in memory");
+        let payload = contents.checked_payload(index, &bytes[at..at + field.bytes]);
         assert_eq!(payload, Ok(&chunk[..]), "each chunk is found alone");
     }
 }
@@ -47,14 +47,14 @@ fn read_chunks(id: SnapshotId, bytes: &[u8]) -> Result<Vec<Vec<u8>>, SnapshotDam
     let mut reader = SnapshotReader::new(CLUSTER, id, len);
     let (mut chunks, mut at) = (Vec::new(), 0);
     while !reader.is_done() {
-        let wanted = reader.bytes_needed()?;
+        let needed = reader.bytes_needed()?;
         assert!(
-            wanted <= CHUNK_BYTES_MAX && wanted <= bytes.len() - at,
+            needed <= CHUNK_BYTES_MAX && needed <= bytes.len() - at,
             "no more is wanted than a chunk, nor than there is"
         );
-        let chunk = reader.feed(&bytes[at..at + wanted])?;
+        let chunk = reader.feed(&bytes[at..at + needed])?;
         chunks.extend(chunk.map(Vec::from));
-        at += wanted;
+        at += needed;
     }
     let contents = reader.finish();
     assert_eq!(usize::try_from(contents.chunk_count()), Ok(chunks.len()));

@@ -17,11 +17,11 @@ const STEPS_MAX: usize = 16;
 
 /// The first byte chooses whether the others are a history or the bytes of copies.
 pub fn superblock(bytes: &[u8]) {
-    let mut draw = Choices::new(bytes);
-    if draw.byte().is_multiple_of(2) {
-        check_random_history(&mut draw);
+    let mut choices = Choices::new(bytes);
+    if choices.byte().is_multiple_of(2) {
+        check_random_history(&mut choices);
     } else {
-        check_forged_copies(&mut draw);
+        check_forged_copies(&mut choices);
     }
 }
 
@@ -55,7 +55,7 @@ fn ballot(round: u64) -> Ballot {
 }
 
 /// Promises, restarts, and a power failure during a change. A copy may be damaged afterwards.
-fn check_random_history(draw: &mut Choices<'_>) {
+fn check_random_history(choices: &mut Choices<'_>) {
     let identity = LogIdentity {
         cluster: ClusterId([7; 16]),
         node: NodeId::new(1),
@@ -64,27 +64,27 @@ fn check_random_history(draw: &mut Choices<'_>) {
     let mut file = std::array::from_fn(|_| vec![0; COPY_BYTES]);
     let mut durable = store(&mut file, format(identity, Bytes::from_static(b"three")));
     let mut round = 0;
-    for _ in 0..draw.below(STEPS_MAX) {
-        durable = if draw.byte() < 64 {
+    for _ in 0..choices.below(STEPS_MAX) {
+        durable = if choices.byte() < 64 {
             let opened = open_superblock(&file).expect("four copies agree");
             store(&mut file, opened)
         } else {
-            round += 1 + draw.boundary_number() % 100;
+            round += 1 + choices.boundary_number() % 100;
             store(&mut file, durable.promise(ballot(round), None))
         };
     }
     let before = durable.superblock().clone();
-    let change = if draw.byte() < 64 {
+    let change = if choices.byte() < 64 {
         open_superblock(&file).expect("four copies agree")
     } else {
         durable.promise(ballot(round + 1), None)
     };
-    simulate_torn_write(draw, &mut file, &change);
+    simulate_torn_write(choices, &mut file, &change);
     let after = change.confirm_durable().superblock().clone();
-    let rot = draw.byte();
+    let rot = choices.byte();
     if rot < 128 {
-        let at = (usize::from(rot) % COPIES, draw.below(COPY_BYTES));
-        file[at.0][at.1] ^= 1 << draw.below(8);
+        let at = (usize::from(rot) % COPIES, choices.below(COPY_BYTES));
+        file[at.0][at.1] ^= 1 << choices.below(8);
     }
     match open_superblock(&file) {
         Ok(pending) => check_recovered(&mut file, pending, [&before, &after]),
@@ -94,15 +94,15 @@ fn check_random_history(draw: &mut Choices<'_>) {
 
 /// Stores some of the writes, and some sectors of the next one.
 fn simulate_torn_write(
-    draw: &mut Choices<'_>,
+    choices: &mut Choices<'_>,
     file: &mut SuperblockFile,
     change: &PendingSuperblock,
 ) {
-    let done = draw.below(change.writes().len() + 1);
+    let done = choices.below(change.writes().len() + 1);
     for write in &change.writes()[..done] {
         file[copy_index(write.offset)].copy_from_slice(&write.bytes);
     }
-    let (Some(write), stored) = (change.writes().get(done), draw.byte()) else {
+    let (Some(write), stored) = (change.writes().get(done), choices.byte()) else {
         return;
     };
     let copy = &mut file[copy_index(write.offset)];
@@ -139,25 +139,25 @@ fn check_recovered(
 }
 
 /// Copies with random numbers and right checksums.
-fn check_forged_copies(draw: &mut Choices<'_>) {
+fn check_forged_copies(choices: &mut Choices<'_>) {
     let mut shared = vec![0; COPY_BYTES];
     shared[8..16].copy_from_slice(b"TNRSUPER");
     shared[24] = 1;
     for at in (32..128).step_by(8) {
-        if draw.byte() % 2 == 1 {
-            shared[at..at + 8].copy_from_slice(&draw.boundary_number().to_le_bytes());
+        if choices.byte() % 2 == 1 {
+            shared[at..at + 8].copy_from_slice(&choices.boundary_number().to_le_bytes());
         }
     }
     let file: SuperblockFile = std::array::from_fn(|index| {
         let mut copy = shared.clone();
         copy[16] = u8::try_from(index).expect("there are four");
-        for _ in 0..draw.below(4) {
-            let at = 8 + draw.below(COPY_BYTES - 8);
-            copy[at] = draw.byte();
+        for _ in 0..choices.below(4) {
+            let at = 8 + choices.below(COPY_BYTES - 8);
+            copy[at] = choices.byte();
         }
         let check = hash64(&copy[8..]);
         copy[..8].copy_from_slice(&check.to_le_bytes());
-        copy.truncate(COPY_BYTES - draw.below(2) * draw.below(COPY_BYTES));
+        copy.truncate(COPY_BYTES - choices.below(2) * choices.below(COPY_BYTES));
         copy
     });
     if let Ok(pending) = open_superblock(&file) {

@@ -14,23 +14,23 @@ mod model;
 /// The first byte chooses the test. The next bytes choose what was written before, and the last
 /// ones where the damage is.
 pub fn wal(bytes: &[u8]) {
-    let mut draw = Choices::new(bytes);
-    match draw.byte() {
-        5 => check_truncated_log(&mut draw),
+    let mut choices = Choices::new(bytes);
+    match choices.byte() {
+        5 => check_truncated_log(&mut choices),
         kind => match kind % 5 {
-            0 => check_power_cut(&mut draw),
-            1 => check_bit_rot(&mut draw),
-            2 => check_arbitrary_damage(&mut draw),
-            3 => forged_segment::check_forged_segment(&mut draw),
-            _ => check_raw_segment(draw.rest()),
+            0 => check_power_cut(&mut choices),
+            1 => check_bit_rot(&mut choices),
+            2 => check_arbitrary_damage(&mut choices),
+            3 => forged_segment::check_forged_segment(&mut choices),
+            _ => check_raw_segment(choices.rest()),
         },
     }
 }
 
 /// The power failed while the last group was stored, so any of its 512-byte sectors may be missing.
 /// Recovery always succeeds, and returns the group as a whole or not at all.
-fn check_power_cut(draw: &mut Choices<'_>) {
-    let mut log = ModelLog::random(draw);
+fn check_power_cut(choices: &mut Choices<'_>) {
+    let mut log = ModelLog::random(choices);
     let Some(last) = log.groups.last().cloned() else {
         return;
     };
@@ -39,7 +39,7 @@ fn check_power_cut(draw: &mut Choices<'_>) {
     let (mut whole, mut mask) = (true, 0);
     for (index, atom) in last.bytes.chunks(ATOM_BYTES).enumerate() {
         if index % 8 == 0 {
-            mask = draw.byte();
+            mask = choices.byte();
         }
         if mask >> (index % 8) & 1 == 1 {
             whole &= atom.iter().all(|byte| *byte == 0);
@@ -49,17 +49,17 @@ fn check_power_cut(draw: &mut Choices<'_>) {
     }
     let expected = log.expected_content(log.groups.len() - usize::from(!whole));
     let tail = log.image.recover().expect("a power cut is survived");
-    let (said, _) = check_recovered_and_continue(&mut log, tail);
-    assert_eq!(said, expected, "the last group is there, or nothing of it");
+    let (content, _) = check_recovered_and_continue(&mut log, tail);
+    assert_eq!(content, expected, "the last group is there, or nothing of it");
 }
 
 /// Some bits are flipped. Only the last group may be mistaken for one that was never synced.
-fn check_bit_rot(draw: &mut Choices<'_>) {
-    let mut log = ModelLog::random(draw);
-    for _ in 0..=draw.below(3) {
-        let segment = log.image.segment_mut(pick_segment(draw, &log.image));
-        let at = draw.below(segment.len());
-        segment[at] ^= 1 << draw.below(8);
+fn check_bit_rot(choices: &mut Choices<'_>) {
+    let mut log = ModelLog::random(choices);
+    for _ in 0..=choices.below(3) {
+        let segment = log.image.segment_mut(pick_segment(choices, &log.image));
+        let at = choices.below(segment.len());
+        segment[at] ^= 1 << choices.below(8);
     }
     let written = log.groups.len();
     if let Ok(tail) = log.image.recover() {
@@ -73,22 +73,22 @@ fn check_bit_rot(draw: &mut Choices<'_>) {
 
 /// The beginning of the log was removed, and a snapshot replaces it. Recovery returns the rest as
 /// if the log were complete. If it is damaged, recovery returns a prefix or refuses.
-fn check_truncated_log(draw: &mut Choices<'_>) {
-    let mut log = ModelLog::random(draw);
-    let said = log.expected_content(log.groups.len());
-    let below = |draw: &mut Choices<'_>, slot: Slot| {
+fn check_truncated_log(choices: &mut Choices<'_>) {
+    let mut log = ModelLog::random(choices);
+    let expected = log.expected_content(log.groups.len());
+    let below = |choices: &mut Choices<'_>, slot: Slot| {
         let bound = usize::try_from(slot.get()).expect("slots are few");
-        u64::try_from(draw.below(bound + 1)).expect("it is small")
+        u64::try_from(choices.below(bound + 1)).expect("it is small")
     };
-    let upto = Slot::new(below(draw, said.last_decided_slot()));
-    let floor = Slot::new(upto.get() + u64::from(draw.byte() % 4));
+    let upto = Slot::new(below(choices, expected.last_decided_slot()));
+    let floor = Slot::new(upto.get() + u64::from(choices.byte() % 4));
     let superblock = log.truncate(upto);
-    let rots = draw.byte() % 4 == 3;
+    let rots = choices.byte() % 4 == 3;
     if rots {
         let last = log.image.last_segment();
         let segment = log.image.segment_mut(last);
-        let at = draw.below(segment.len());
-        segment[at] ^= 1 << draw.below(8);
+        let at = choices.below(segment.len());
+        segment[at] ^= 1 << choices.below(8);
     }
     let found = log.image.recover_above(&superblock, floor);
     let tail = match found {
@@ -106,27 +106,27 @@ fn check_truncated_log(draw: &mut Choices<'_>) {
     assert!(rots || groups == log.groups.len(), "all of it is there");
 }
 
-fn pick_segment(draw: &mut Choices<'_>, image: &DiskImage) -> SegmentNo {
-    SegmentNo::new(1 + u64::from(draw.byte()) % image.last_segment().get())
+fn pick_segment(choices: &mut Choices<'_>, image: &DiskImage) -> SegmentNo {
+    SegmentNo::new(1 + u64::from(choices.byte()) % image.last_segment().get())
 }
 
 /// Bytes were overwritten, copied or lost. Recovery returns only states that existed at some time.
-fn check_arbitrary_damage(draw: &mut Choices<'_>) {
-    let mut log = ModelLog::random(draw);
-    for _ in 0..=draw.below(8) {
-        let number = pick_segment(draw, &log.image);
+fn check_arbitrary_damage(choices: &mut Choices<'_>) {
+    let mut log = ModelLog::random(choices);
+    for _ in 0..=choices.below(8) {
+        let number = pick_segment(choices, &log.image);
         let bytes = log.image.segment_mut(number);
-        let at = draw.below(bytes.len());
-        let len = draw.below(8192).min(bytes.len() - at);
-        match draw.byte() % 5 {
+        let at = choices.below(bytes.len());
+        let len = choices.below(8192).min(bytes.len() - at);
+        match choices.byte() % 5 {
             0 => bytes[at..at + len].fill(0),
-            1 => bytes[at..at + len].fill(draw.byte()),
-            2 => bytes[at] ^= draw.byte(),
+            1 => bytes[at..at + len].fill(choices.byte()),
+            2 => bytes[at] ^= choices.byte(),
             3 => {
                 let copy = bytes[at..at + len].to_vec();
-                let other = pick_segment(draw, &log.image);
+                let other = pick_segment(choices, &log.image);
                 let to = log.image.segment_mut(other);
-                let at = draw.below(to.len());
+                let at = choices.below(to.len());
                 let len = len.min(to.len() - at);
                 to[at..at + len].copy_from_slice(&copy[..len]);
             }
@@ -168,20 +168,20 @@ fn check_recovered_and_continue(log: &mut ModelLog, tail: LogTail) -> (LogConten
     );
     log.image.repair_tail(&tail);
     let (recovered, writer) = tail.confirm_durable();
-    let said = LogContent::from_recovered(recovered);
+    let content = LogContent::from_recovered(recovered);
     let groups = (0..=log.groups.len()).rev();
     let groups = groups
         .into_iter()
-        .find(|groups| log.expected_content(*groups) == said);
+        .find(|groups| log.expected_content(*groups) == content);
     let groups = groups.expect("what is believed was written, with all that was before it");
     log.continue_after(groups, writer);
-    log.check_loads(&said);
-    log.append_sealed_record(&said);
+    log.check_loads(&content);
+    log.append_sealed_record(&content);
     let again = log.image.recover().expect("the log goes on where it ended");
     assert_eq!(again.verdict, TailVerdict::Clean, "and ends with a seal");
     assert_eq!(
         LogContent::from_recovered(again.confirm_durable().0),
         log.expected_content(log.groups.len())
     );
-    (said, groups)
+    (content, groups)
 }

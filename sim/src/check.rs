@@ -64,15 +64,15 @@ pub struct Violations {
 
 impl Violations {
     /// Records a violation.
-    pub fn record(&mut self, law: &'static str, detail: String) {
+    pub fn record(&mut self, property: &'static str, detail: String) {
         let at = self.now;
-        self.found.push(Violation { law, detail, at });
+        self.found.push(Violation { law: property, detail, at });
     }
 
     /// Records a violation if `holds` is false. `detail` is called only then.
-    pub fn check(&mut self, holds: bool, law: &'static str, detail: impl FnOnce() -> String) {
+    pub fn check(&mut self, holds: bool, property: &'static str, detail: impl FnOnce() -> String) {
         if !holds {
-            self.record(law, detail());
+            self.record(property, detail());
         }
     }
 

@@ -109,7 +109,7 @@ fn hunt_all(options: &Options) -> Result<usize, String> {
     let names: Vec<String> = patches.iter().map(|(name, _)| name.clone()).collect();
     known.retain(|verdict| names.contains(&verdict.name));
     let commit = source_commit();
-    let mut wanted = Vec::new();
+    let mut pending = Vec::new();
     for mutant in select_mutants(options, patches)? {
         let is_known = known.iter().find(|verdict| {
             let is_new = !options.again || verdict.commit == commit;
@@ -118,14 +118,14 @@ fn hunt_all(options: &Options) -> Result<usize, String> {
         });
         match is_known {
             Some(verdict) => println!("{}", verdict.to_line().replace('\t', "  ")),
-            None => wanted.push(mutant),
+            None => pending.push(mutant),
         }
     }
-    let woven = workshop.weave(&wanted)?;
+    let woven = workshop.weave(&pending)?;
     // Mutants that are built already come first.
-    wanted.sort_by_key(|mutant| !woven.contains(&mutant.name));
+    pending.sort_by_key(|mutant| !woven.contains(&mutant.name));
     let mut survivors = 0;
-    for mutant in &wanted {
+    for mutant in &pending {
         let seconds = options.seconds.unwrap_or(SECONDS);
         let verdict = match workshop.hunt(mutant, woven.contains(&mutant.name), seconds) {
             Ok(verdict) => verdict,

@@ -140,19 +140,19 @@ mod tests {
         let (mut one, mut other) = (Rand::stream(7, "net"), Rand::stream(7, "net"));
         one.seek_to_time(5).next_u64();
         one.seek_to_time(5).next_u64();
-        let drawn = (
+        let values = (
             one.seek_to_time(9).next_u64(),
             one.seek_to_time(9).next_u64(),
         );
         assert_eq!(
-            drawn,
+            values,
             (
                 other.seek_to_time(9).next_u64(),
                 other.seek_to_time(9).next_u64()
             )
         );
-        assert_ne!(drawn.0, drawn.1);
-        assert_ne!(other.seek_to_time(10).next_u64(), drawn.0);
+        assert_ne!(values.0, values.1);
+        assert_ne!(other.seek_to_time(10).next_u64(), values.0);
     }
 
     #[test]

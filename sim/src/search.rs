@@ -132,10 +132,10 @@ pub fn search(bounds: &Bounds) -> SearchResult {
             found.steps += 1;
             let next = match try_step(&world, step) {
                 Ok(next) => next,
-                Err(law) => {
+                Err(violation) => {
                     let mut schedule = schedule_to(&parents, world.fingerprint());
                     schedule.push(step);
-                    found.broken = Some((law, describe_schedule(bounds, &schedule)));
+                    found.broken = Some((violation, describe_schedule(bounds, &schedule)));
                     return found;
                 }
             };
@@ -188,7 +188,7 @@ fn describe_schedule(bounds: &Bounds, schedule: &[Step]) -> Vec<String> {
         words.push(world.describe_step(*step));
         match try_step(&world, *step) {
             Ok(next) => world = Rc::new(next),
-            Err(law) => words.push(format!("broken: {law}")),
+            Err(violation) => words.push(format!("broken: {violation}")),
         }
     }
     words
@@ -196,15 +196,15 @@ fn describe_schedule(bounds: &Bounds, schedule: &[Step]) -> Vec<String> {
 
 /// Prints what a search found, as text or as one line of JSON.
 pub fn print_result(found: &SearchResult, cpu: Duration, json: bool) {
-    if let Some((law, schedule)) = &found.broken {
+    if let Some((violation, schedule)) = &found.broken {
         for (number, words) in (1..).zip(schedule) {
             println!("{number:>3}  {words}");
         }
-        eprintln!("{law}");
+        eprintln!("{violation}");
     }
-    let law = found.broken.as_ref().map(|(law, _)| {
-        let end = law.find(':').unwrap_or(law.len());
-        format!("{{\"law\":\"{}\",\"seed\":\"\"}}", &law[..end])
+    let violation = found.broken.as_ref().map(|(violation, _)| {
+        let end = violation.find(':').unwrap_or(violation.len());
+        format!("{{\"law\":\"{}\",\"seed\":\"\"}}", &violation[..end])
     });
     let SearchResult {
         states,
@@ -216,7 +216,7 @@ pub fn print_result(found: &SearchResult, cpu: Duration, json: bool) {
     } = found;
     let cpu = cpu.as_secs_f64();
     if json {
-        let failures = law.unwrap_or_default();
+        let failures = violation.unwrap_or_default();
         println!(
             "{{\"states\":{states},\"situations\":{situations},\"steps\":{steps},\"depth\":{depth},\"whole\":{is_whole},\"cpu_s\":{cpu:.3},\"failures\":[{failures}]}}"
         );

@@ -364,9 +364,9 @@ impl Server {
         now: Nanos,
         recovered: RecoveredState,
         storage: Storage,
-        kept: StoredSnapshots,
+        stored: StoredSnapshots,
     ) {
-        let (snapshots, restored) = kept;
+        let (snapshots, restored) = stored;
         let boot = recovered.boot;
         let secrets = Secrets::new(self.token_key);
         let seed =
@@ -450,10 +450,10 @@ impl Server {
         if is_due && ticks_first {
             process.node.step(local, Input::Tick, &mut outputs);
         }
-        let mut told = None;
+        let mut reported = None;
         for input in inputs {
             if let Input::Space { space } = &input {
-                told = Some(*space == DiskSpace::Full);
+                reported = Some(*space == DiskSpace::Full);
                 process
                     .snapshots
                     .on_space_changed(*space == DiskSpace::Enough);
@@ -466,8 +466,8 @@ impl Server {
         process.node.step(local, Input::Flush, &mut outputs);
         process.wakes_at = process.node.wake_at();
         process.work_took = (process.node.total_work() - work_before) * self.knobs.work_price;
-        process.is_full = process.knows_full && told.is_none();
-        process.knows_full = told.unwrap_or(process.knows_full);
+        process.is_full = process.knows_full && reported.is_none();
+        process.knows_full = reported.unwrap_or(process.knows_full);
         // With a tiny queue a leader refuses its own commands again and again.
         if self.knobs.limits.proposals.is_none() {
             process.track_leadership(local);

@@ -437,9 +437,9 @@ impl Client {
     }
 
     /// The client wakes.
-    pub fn wake(&mut self, why: WakeReason, scene: &mut ClientContext<'_>) {
+    pub fn wake(&mut self, reason: WakeReason, scene: &mut ClientContext<'_>) {
         self.rand.seek_to_time(scene.now);
-        match why {
+        match reason {
             WakeReason::Decide => self.choose_next_action(scene),
             WakeReason::Retry { op, attempts } => self.retry(op, attempts, scene),
             WakeReason::HangUp { request } => self.disconnect(request, scene),

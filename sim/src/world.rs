@@ -328,9 +328,9 @@ impl World {
             Event::Told { client, tag, reply } => {
                 self.with_client(client, |client, scene| client.on_reply(tag, &reply, scene));
             }
-            Event::Client { client, life, why } => {
+            Event::Client { client, life, why: reason } => {
                 if self.clients[client].crash_count() == life {
-                    self.with_client(client, |client, scene| client.wake(why, scene));
+                    self.with_client(client, |client, scene| client.wake(reason, scene));
                 }
             }
             Event::Store { key, fence } => self.write_with_fence(key, fence),
@@ -400,7 +400,7 @@ impl World {
     }
 
     /// Crashes a server.
-    fn crash(&mut self, index: usize, why: Mark) {
+    fn crash(&mut self, index: usize, cause: Mark) {
         let server = &mut self.servers[index];
         if matches!(server.life, ServerState::Down) {
             return;
@@ -420,14 +420,14 @@ impl World {
             );
         }
         self.marks.hit(Mark::Crash);
-        self.marks.hit(why);
+        self.marks.hit(cause);
         self.marks.sometimes(server.is_leader(), Mark::LeaderCrash);
         self.mark_absence(index);
         let server = &mut self.servers[index];
         let fate = match self.crashes.below(6) {
             0 => CrashMode::Lost,
             1 => CrashMode::Kept,
-            2 | 3 if why != Mark::PowerCut => CrashMode::Cached,
+            2 | 3 if cause != Mark::PowerCut => CrashMode::Cached,
             _ => CrashMode::Mixed,
         };
         server.disk.crash(fate, &mut self.crashes, &mut self.marks);

@@ -15,8 +15,8 @@ fn every_mutant_applies() {
             .current_dir(workspace_root())
             .output()
             .expect("git runs");
-        let why = String::from_utf8_lossy(&checked.stderr);
-        assert!(checked.status.success(), "{name} no longer applies: {why}");
+        let stderr = String::from_utf8_lossy(&checked.stderr);
+        assert!(checked.status.success(), "{name} no longer applies: {stderr}");
     }
 }
 

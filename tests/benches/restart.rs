@@ -47,8 +47,8 @@ const PHASES: [(&str, &str); 3] = [
 
 fn main() {
     let number = |at: usize, default| {
-        let given = std::env::args().nth(at).filter(|text| text != "--bench"); // cargo adds it
-        given.map_or(default, |text| text.parse().expect("a number"))
+        let argument = std::env::args().nth(at).filter(|text| text != "--bench"); // cargo adds it
+        argument.map_or(default, |text| text.parse().expect("a number"))
     };
     let (locks, behind) = (number(1, 1_000_000), number(2, 300_000));
     let mut members = Members::new(1);
@@ -96,12 +96,12 @@ fn restart(members: &mut Members, locks: u64, next: u64) {
     let begun = Instant::now();
     members.start(1);
     let mut phases = Vec::new();
-    for (name, says) in PHASES {
+    for (name, message) in PHASES {
         if name == "snapshot restored" && !has_snapshot {
             continue;
         }
         let process = members.process(1);
-        process.wait_for_line(PATIENCE, says, |line| line.contains(says).then_some(()));
+        process.wait_for_line(PATIENCE, message, |line| line.contains(message).then_some(()));
         phases.push((name, begun.elapsed()));
     }
     wait_for_first_grant(members.client(1), next, begun);
@@ -151,9 +151,9 @@ fn newest_snapshot(members: &Members) -> Option<Slot> {
     slots.max()
 }
 
-/// The request id for lock `number`. `said` is the number of the request about this lock.
-const fn id(number: u64, said: u128) -> RequestId {
-    RequestId::new(said << 64 | number as u128)
+/// The request id for lock `number`. `step` is the number of the request about this lock.
+const fn id(number: u64, step: u128) -> RequestId {
+    RequestId::new(step << 64 | number as u128)
 }
 
 fn path(number: u64) -> String {
@@ -198,21 +198,21 @@ struct Worker {
 }
 
 impl Worker {
-    fn send(&mut self, id: RequestId, ask: ClientRequest) {
-        let said = self.native.send_request(id, &RetryIdentity::None, &ask);
-        said.expect("it listens");
-        self.open.insert(id, ask);
+    fn send(&mut self, id: RequestId, request: ClientRequest) {
+        let sent = self.native.send_request(id, &RetryIdentity::None, &request);
+        sent.expect("it listens");
+        self.open.insert(id, request);
     }
 
     /// Reads one answer. A request that the server was too busy for is sent again.
     fn receive(&mut self) {
-        let heard = self.native.receive(Instant::now() + PATIENCE);
-        let heard = heard.expect("it answers");
-        let ask = self.open.remove(&heard.id);
-        let ask = ask.unwrap_or_else(|| panic!("not asked for: {heard:?}"));
-        let number = u64::try_from(heard.id.get() & u128::from(u64::MAX)).expect("it was one");
-        match heard.message {
-            ServerMessage::Rejected(no) if no.retryable => self.send(heard.id, ask),
+        let received = self.native.receive(Instant::now() + PATIENCE);
+        let received = received.expect("it answers");
+        let request = self.open.remove(&received.id);
+        let request = request.unwrap_or_else(|| panic!("not asked for: {received:?}"));
+        let number = u64::try_from(received.id.get() & u128::from(u64::MAX)).expect("it was one");
+        match received.message {
+            ServerMessage::Rejected(no) if no.retryable => self.send(received.id, request),
             ServerMessage::Decided {
                 answer: Answer::Granted(grant),
                 token: Some(token),
@@ -251,10 +251,10 @@ const fn is_granted(message: &ServerMessage) -> bool {
 /// Asks for a new lock until the server grants it.
 fn wait_for_first_grant(address: SocketAddr, number: u64, begun: Instant) {
     loop {
-        let asked = Native::connect(address, PATIENCE).and_then(|mut native| {
+        let result = Native::connect(address, PATIENCE).and_then(|mut native| {
             native.request(id(number, 1), &RetryIdentity::None, &take(number), PATIENCE)
         });
-        if asked.is_ok_and(|answered| is_granted(&answered.message)) {
+        if result.is_ok_and(|answered| is_granted(&answered.message)) {
             return;
         }
         assert!(begun.elapsed() < PATIENCE, "it is never there");

@@ -151,11 +151,11 @@ fn snapshot(words: &[&str], file: &Path) -> Output {
 fn save(members: &Members, from: [&str; 2]) -> (PathBuf, Value) {
     let file = members.path().join("tenure.backup");
     let saved = snapshot(&["save", from[0], from[1]], &file);
-    let (said, errors) = (
+    let (stdout, errors) = (
         String::from_utf8_lossy(&saved.stdout),
         String::from_utf8_lossy(&saved.stderr),
     );
-    assert!(said.contains("Keep it separately"), "{said}{errors}");
+    assert!(stdout.contains("Keep it separately"), "{stdout}{errors}");
     let status = snapshot(&["status", "-o", "json"], &file).stdout;
     (file, serde_json::from_slice(&status).expect("it is JSON"))
 }
@@ -167,11 +167,11 @@ fn index_of(status: &Value) -> u64 {
 /// Restores a backup with the token key of `old`. The server names the same losses as `status`.
 fn restore(count: usize, old: &Members, (file, status): &(PathBuf, Value)) -> Members {
     let new = Members::restored(count, file, &old.path().join("token.key"));
-    let said = new.output();
+    let output = new.output();
     for loss in status["losses"].as_array().expect("it is a list") {
         assert!(
-            said.contains(loss.as_str().expect("it is a text")),
-            "{said}"
+            output.contains(loss.as_str().expect("it is a text")),
+            "{output}"
         );
     }
     new
@@ -230,13 +230,13 @@ fn assert_no_session_reused(rounds: &[Round], http: &mut Http) {
     for old in rounds.iter().filter_map(|round| round.session.as_ref()) {
         assert!(old.text("session") < new.text("session"), "{old:?} {new:?}");
         let target = format!("/v1/sessions/{}:keepalive", old.text("session"));
-        let kept = request(
+        let renewed = request(
             http,
             "POST",
             &target,
             &[("Lock-Session", old.text("secret"))],
         );
-        assert_eq!(kept.status, 410, "{kept:?}");
+        assert_eq!(renewed.status, 410, "{renewed:?}");
     }
 }
 

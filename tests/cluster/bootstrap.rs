@@ -15,14 +15,14 @@ fn expect_waiting_for(members: &Members, member: usize, words: &[&str]) {
     let until = Instant::now() + PATIENCE;
     loop {
         let ready = request(members, member, "GET", "/readyz");
-        let says = |response: &Response| {
+        let is_expected = |response: &Response| {
             let text = response.json()["detail"]
                 .as_str()
                 .unwrap_or_default()
                 .to_owned();
             response.status == 503 && words.iter().all(|word| text.contains(word))
         };
-        if ready.as_ref().is_some_and(says) {
+        if ready.as_ref().is_some_and(is_expected) {
             return;
         }
         assert!(Instant::now() < until, "{ready:?}\n{}", members.output());
@@ -64,9 +64,9 @@ fn two_of_three_wait_for_the_third_say_so_and_serve_no_client() {
             .process(member)
             .wait_for_line(PATIENCE, "the wait", is_logged);
     }
-    let said = members.output();
-    assert!(said.contains("all its members are up"), "{said}");
-    assert_eq!(said.matches("waiting for server 3").count(), 2, "{said}");
+    let output = members.output();
+    assert!(output.contains("all its members are up"), "{output}");
+    assert_eq!(output.matches("waiting for server 3").count(), 2, "{output}");
     members.start(3);
     let began = Instant::now();
     members.leader(PATIENCE);
@@ -136,13 +136,13 @@ fn one_that_was_cut_off_before_it_was_formatted_goes_on_where_it_was() {
     acquire_lock(&members, 1, "x");
     fs::remove_file(&in_the_way).expect("it is there");
     // With another incarnation it would not be one of the servers that formed the cluster.
-    let kept = fs::read(&record).expect("it is there");
+    let saved = fs::read(&record).expect("it is there");
     fs::remove_file(&record).expect("it is there");
     members.start(3);
     let (code, output) = members.wait_for_exit(3);
     assert_eq!(code, Some(70), "{output}");
     assert!(output.contains("tenure member replace 3"), "{output}");
-    fs::write(&record, kept).expect("there is room");
+    fs::write(&record, saved).expect("there is room");
     members.start(3);
     acquire_lock(&members, 3, "y");
     assert!(!record.exists(), "it is over");

@@ -38,8 +38,8 @@ fn check_client_failover(cut: fn(&Network, usize, usize)) {
     let server = 1 + leader % 3;
     let begin = |member, method: &str, target: &str, headers: &[(&str, &str)]| {
         let mut http = Http::connect(members.http(member), PATIENCE).expect("it listens");
-        let said = http.send_request(method, target, headers, "");
-        said.expect("it is connected");
+        let sent = http.send_request(method, target, headers, "");
+        sent.expect("it is connected");
         http
     };
     let until = || Instant::now() + PATIENCE;
@@ -79,8 +79,8 @@ fn check_client_failover(cut: fn(&Network, usize, usize)) {
         assert_eq!(answer(wait)["code"], "outcome-unknown");
     }
     assert_eq!(answer(poll)["code"], "no-quorum");
-    for mut lasting in [stream, holder] {
-        lasting.receive_until(END, until()).expect("it ends");
+    for mut connection in [stream, holder] {
+        connection.receive_until(END, until()).expect("it ends");
     }
     let position = answer(begin(leader, "POST", &format!("{WAIT}&async=true"), KEY));
     assert_eq!(position["position"], 5, "{position}");

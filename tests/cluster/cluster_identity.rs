@@ -33,11 +33,11 @@ fn old_and_restored() -> (Members, Members) {
     (old, new)
 }
 
-fn assert_start_refused(members: &mut Members, member: usize, why: &str) {
+fn assert_start_refused(members: &mut Members, member: usize, reason: &str) {
     members.start(member);
     let (code, output) = members.wait_for_exit(member);
     assert!(
-        code == Some(78) && output.contains(why),
+        code == Some(78) && output.contains(reason),
         "{code:?}: {output}"
     );
 }
@@ -157,8 +157,8 @@ fn a_cluster_that_is_founded_again_knows_no_session_of_the_lost_one() {
         let [id, secret] = ["session", "secret"].map(|field| session[field].as_str());
         let path = format!("/v1/sessions/{}:keepalive", id.expect("it has one"));
         let secret = [("Lock-Session", secret.expect("it has one"))];
-        let kept = request(&members, "POST", &path, &secret);
-        assert_eq!(kept.json()["code"], "session-gone", "{}", kept.body);
+        let renewed = request(&members, "POST", &path, &secret);
+        assert_eq!(renewed.json()["code"], "session-gone", "{}", renewed.body);
     }
 }
 

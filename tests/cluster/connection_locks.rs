@@ -30,9 +30,9 @@ fn a_connection_lock_lasts_while_any_server_is_reached() {
         let guard = owner.lock("a").acquire().await.expect("it is free");
         let rival = Client::connect(rival.patience(PATIENCE)).expect("the options are good");
 
-        let met = balancer.chosen_servers().last().copied();
-        let met = (1..=3).find(|member| Some(members.client(*member)) == met);
-        members.kill(met.expect("it has a connection to a member"));
+        let chosen = balancer.chosen_servers().last().copied();
+        let chosen = (1..=3).find(|member| Some(members.client(*member)) == chosen);
+        members.kill(chosen.expect("it has a connection to a member"));
         // A dead server keeps the session alive until its ttl ends, and no longer.
         let wait = rival.lock("a").wait(TTL + GRACE).acquire().await;
         let refused = wait.expect_err("its owner has met another server");

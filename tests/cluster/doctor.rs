@@ -14,10 +14,10 @@ fn reported_problems(words: &[&str]) -> Vec<String> {
         .args(words)
         .output()
         .expect("it runs");
-    let said: Value = serde_json::from_slice(&output.stdout).expect("it is JSON");
-    let code = if said["ok"] == true { 0 } else { 1 };
-    assert_eq!(output.status.code(), Some(code), "{said}");
-    let checks = said["checks"].as_array().expect("it is a list");
+    let report: Value = serde_json::from_slice(&output.stdout).expect("it is JSON");
+    let code = if report["ok"] == true { 0 } else { 1 };
+    assert_eq!(output.status.code(), Some(code), "{report}");
+    let checks = report["checks"].as_array().expect("it is a list");
     let odd = checks.iter().filter(|check| {
         let is_of_disks = ["data", "disks"]
             .iter()
@@ -69,8 +69,8 @@ fn a_doctor_finds_what_is_wrong_and_nothing_else() {
     let endpoints = endpoints.join(",");
     assert_eq!(reported_problems(&["--endpoints", &endpoints]), [""; 0]);
     let stranger = format!("{endpoints},127.0.0.1:9");
-    let wanted = "wrong: 127.0.0.1:9 belongs to no member, and no server answers there";
-    assert_eq!(reported_problems(&["--endpoints", &stranger]), [wanted]);
+    let expected = "wrong: 127.0.0.1:9 belongs to no member, and no server answers there";
+    assert_eq!(reported_problems(&["--endpoints", &stranger]), [expected]);
 
     let leader = members.leader(PATIENCE);
     let [first, second] = [leader % 3 + 1, (leader + 1) % 3 + 1];
@@ -104,8 +104,8 @@ fn a_server_that_hears_no_other_is_named_and_the_rest_is_well() {
         });
         let leader = members.leader_except(lost, PATIENCE);
         let endpoint = members.client(lost).to_string();
-        let wanted = format!("wrong: server {lost} knows no leader, but server {leader} leads");
-        assert_eq!(reported_problems(&["--endpoints", &endpoint]), [wanted]);
+        let expected = format!("wrong: server {lost} knows no leader, but server {leader} leads");
+        assert_eq!(reported_problems(&["--endpoints", &endpoint]), [expected]);
     });
 }
 
@@ -115,9 +115,9 @@ fn an_endpoint_of_another_cluster_is_named() {
     ours.start_all();
     theirs.start_all();
     let (own, other) = (ours.client(1), theirs.client(1));
-    let wanted = format!("wrong: {other} belongs to another cluster");
+    let expected = format!("wrong: {other} belongs to another cluster");
     assert_eq!(
         reported_problems(&["--endpoints", &format!("{own},{other}")]),
-        [wanted]
+        [expected]
     );
 }

@@ -109,8 +109,8 @@ fn a_connection_lock_ends_before_another_client_gets_it() {
     stream
         .set_read_timeout(Some(3 * PATIENCE))
         .expect("it is not zero");
-    let ask = "POST /v1/locks/a?ttl=connection HTTP/1.1\r\nHost: x\r\n\r\n";
-    stream.write_all(ask.as_bytes()).expect("it reads");
+    let request = "POST /v1/locks/a?ttl=connection HTTP/1.1\r\nHost: x\r\n\r\n";
+    stream.write_all(request.as_bytes()).expect("it reads");
     let mut lines = BufReader::new(stream).lines().map_while(Result::ok);
     let granted = lines.find(|line| line.contains("\"fence\""));
     assert!(granted.is_some(), "{}", members.output());

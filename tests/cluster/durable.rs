@@ -43,7 +43,7 @@ fn granted(ended: AcquireOutcome) -> Grant {
     match ended {
         AcquireOutcome::Granted(grant) => grant,
         AcquireOutcome::Refused(code) => panic!("refused with {code}"),
-        AcquireOutcome::NoAnswer(why) => panic!("{why}"),
+        AcquireOutcome::NoAnswer(reason) => panic!("{reason}"),
     }
 }
 

@@ -38,15 +38,15 @@ fn connect(members: &Members, zone: &str) -> Native {
 
 /// The next answer of the log, with its position.
 fn answer(native: &mut Native) -> (Answer, Slot) {
-    let heard = native.receive(Instant::now() + WAIT).expect("it answers");
-    match heard.message {
+    let received = native.receive(Instant::now() + WAIT).expect("it answers");
+    match received.message {
         ServerMessage::Decided { answer, slot, .. } => (answer, slot),
         other => panic!("{other:?}"),
     }
 }
 
-fn request(native: &mut Native, ask: &ClientRequest) -> Answer {
-    let sent = native.send_request(RequestId::default(), &RetryIdentity::None, ask);
+fn request(native: &mut Native, request: &ClientRequest) -> Answer {
+    let sent = native.send_request(RequestId::default(), &RetryIdentity::None, request);
     sent.expect("it reads");
     answer(native).0
 }

@@ -41,9 +41,9 @@ impl Probe {
         let number = CLAIMS.fetch_add(1, Ordering::Relaxed);
         let life = Lifetime::Lease { ttl_ms: 600_000 };
         let path = format!("failover/{number}");
-        let ask = acquire(&path, Mode::Exclusive, life, Duration::ZERO, "probe");
+        let request = acquire(&path, Mode::Exclusive, life, Duration::ZERO, "probe");
         let id = RequestId::new(u128::from(number) << 64 | 1);
-        let answered = self.0.request(id, &RetryIdentity::None, &ask, PATIENCE);
+        let answered = self.0.request(id, &RetryIdentity::None, &request, PATIENCE);
         let message = answered.expect("its own wire is whole").message;
         matches!(
             message,
@@ -56,18 +56,18 @@ impl Probe {
 }
 
 /// Prints the durations, for `docs/PERFORMANCE.md`. Returns the median.
-pub(crate) fn print_durations(what: &str, mut took: Vec<Duration>) -> Duration {
+pub(crate) fn print_durations(label: &str, mut took: Vec<Duration>) -> Duration {
     took.sort_unstable();
     let (middle, worst) = (took[(took.len() - 1) / 2], took[took.len() - 1]);
     println!(
-        "{what}: {} times, middle {middle:.0?}, worst {worst:.0?}",
+        "{label}: {} times, middle {middle:.0?}, worst {worst:.0?}",
         took.len()
     );
     middle
 }
 
 /// Checks that the median is below [`MEDIAN_MAX`].
-pub(crate) fn assert_quick(what: &str, took: Vec<Duration>) {
-    let middle = print_durations(what, took);
-    assert!(middle < MEDIAN_MAX, "{what}: {middle:.1?}");
+pub(crate) fn assert_quick(label: &str, took: Vec<Duration>) {
+    let middle = print_durations(label, took);
+    assert!(middle < MEDIAN_MAX, "{label}: {middle:.1?}");
 }

@@ -12,9 +12,9 @@ const PROGRESS: u64 = 60;
 /// How long a server is stopped.
 const STOP: Duration = Duration::from_secs(3);
 
-pub(crate) fn log_step(load: &Load, what: &str) {
+pub(crate) fn log_step(load: &Load, step: &str) {
     let seconds = load.begin.elapsed().as_secs_f64();
-    eprintln!("{seconds:5.1} s  {what}; {}", load.oracle.tally());
+    eprintln!("{seconds:5.1} s  {step}; {}", load.oracle.tally());
 }
 
 /// Kills and stops the leader and a follower in turn, and brings each back. Checks that without a
@@ -88,26 +88,26 @@ fn stop(members: &mut Members, load: &Load, member: usize) -> Duration {
 fn wait_for_catch_up(members: &mut Members, member: usize) {
     let leader = members.leader(PATIENCE);
     let state = members.state(leader, PATIENCE);
-    let wanted = state.map_or(Slot::new(0), |state| state.applied);
+    let target = state.map_or(Slot::new(0), |state| state.applied);
     let until = Instant::now() + PATIENCE;
     loop {
         let state = members.state(member, Duration::from_secs(1));
-        if state.is_some_and(|state| state.applied >= wanted) {
+        if state.is_some_and(|state| state.applied >= target) {
             return;
         }
         let output = members.output();
         assert!(
             Instant::now() < until,
-            "{member} is at {state:?} and not at {wanted}:\n{output}"
+            "{member} is at {state:?} and not at {target}:\n{output}"
         );
         std::thread::park_timeout(Duration::from_millis(5));
     }
 }
 
 pub(crate) fn wait_for_progress(load: &Load, when: &str) {
-    let wanted = load.oracle.counted("granted") + PROGRESS;
+    let target = load.oracle.counted("granted") + PROGRESS;
     let until = Instant::now() + PATIENCE;
-    while load.oracle.counted("granted") < wanted {
+    while load.oracle.counted("granted") < target {
         assert!(Instant::now() < until, "no progress {when}");
         std::thread::park_timeout(Duration::from_millis(5));
     }

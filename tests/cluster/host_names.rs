@@ -68,8 +68,8 @@ fn members_that_are_listed_by_names_find_each_other() {
     members.kill(dead);
     let left = members.leader_except(dead, PATIENCE);
     acquire_lock(&members, left, "b");
-    let shown = list_members(&members, left).expect("it leads");
-    assert_eq!(shown["members"][0]["peer"], host_name(members.peer(1), 1));
+    let listed = list_members(&members, left).expect("it leads");
+    assert_eq!(listed["members"][0]["peer"], host_name(members.peer(1), 1));
     members.start(dead);
     acquire_lock(&members, dead, "c");
     assert_same_digests(&members, &[1, 2, 3]);
@@ -128,15 +128,15 @@ fn a_client_that_knows_only_a_balancer_keeps_its_lock_while_members_die() {
         let client = Client::connect(options.patience(PATIENCE)).expect("the options are good");
         let guard = client.lock("a").acquire().await.expect("it is free");
         for _ in 0..2 {
-            let met = balancer.chosen_servers().last().copied();
-            let met = (1..=3).find(|member| Some(members.client(*member)) == met);
-            let met = met.expect("it has a connection to a member");
-            members.kill(met);
+            let chosen = balancer.chosen_servers().last().copied();
+            let chosen = (1..=3).find(|member| Some(members.client(*member)) == chosen);
+            let chosen = chosen.expect("it has a connection to a member");
+            members.kill(chosen);
             let key = Key::from_path("a").expect("it is a path");
             let seen = client.inspect(key).await.expect("another one answers");
             assert_eq!(seen.value.holders[0].fence, guard.fence());
             assert!(matches!(guard.news(), GrantEvent::Until(Some(_))));
-            members.start(met);
+            members.start(chosen);
             members.leader(PATIENCE);
         }
         assert!(

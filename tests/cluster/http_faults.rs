@@ -48,8 +48,8 @@ fn what_plain_http_clients_are_told_is_true_whatever_fails() {
 
         let mut nemesis = Nemesis::new(&mut members, &load);
         nemesis.isolate_follower();
-        let given = std::env::var("TENURE_FAULTS_S").ok();
-        let seconds = given.map_or(FAULTS_S, |text| text.parse().expect("it is a number"));
+        let setting = std::env::var("TENURE_FAULTS_S").ok();
+        let seconds = setting.map_or(FAULTS_S, |text| text.parse().expect("it is a number"));
         while load.begin.elapsed() < Duration::from_secs(seconds) {
             nemesis.inject_random_fault();
         }
@@ -59,14 +59,14 @@ fn what_plain_http_clients_are_told_is_true_whatever_fails() {
         end.store(load.told.newest(), Ordering::SeqCst);
         let events = events.join().expect("a server reports the events");
         let wrong = load.told.violations(&events);
-        let (text, said) = (wrong.join("\n"), members.output());
-        assert!(wrong.is_empty(), "seed {seed}:\n{text}\n{said}");
+        let (text, output) = (wrong.join("\n"), members.output());
+        assert!(wrong.is_empty(), "seed {seed}:\n{text}\n{output}");
         load.assert_no_violations(&members);
-        for what in [
+        for counter in [
             "granted", "released", "refused", "retried", "renewed", "over", "given up",
         ] {
             let tally = load.oracle.tally();
-            assert!(load.oracle.counted(what) > 0, "never {what}: {tally}");
+            assert!(load.oracle.counted(counter) > 0, "never {counter}: {tally}");
         }
     });
 }
@@ -76,20 +76,20 @@ fn listen(servers: &Servers, end: &Arc<AtomicU64>) -> JoinHandle<Vec<Event>> {
     let (servers, end) = (servers.clone(), Arc::clone(end));
     thread::spawn(move || {
         let (mut events, mut since) = (Vec::new(), "0".to_owned());
-        let mut heard = Instant::now();
+        let mut last_seen = Instant::now();
         for at in 0_usize.. {
             let address = servers.http[at % servers.http.len()];
             while let Some((more, upto)) = next_page(address, &since) {
                 events.extend(more);
                 since = upto;
-                heard = Instant::now();
+                last_seen = Instant::now();
                 let slot = since.split('.').next().and_then(|slot| slot.parse().ok());
                 if slot >= Some(end.load(Ordering::SeqCst)) {
                     return events;
                 }
             }
             assert!(
-                heard.elapsed() < PATIENCE,
+                last_seen.elapsed() < PATIENCE,
                 "no server reports what was after {since}"
             );
             thread::park_timeout(Duration::from_millis(10));
@@ -100,10 +100,10 @@ fn listen(servers: &Servers, end: &Arc<AtomicU64>) -> JoinHandle<Vec<Event>> {
 
 /// The events since this position, if the server still has all of them.
 fn next_page(address: SocketAddr, since: &str) -> Option<(Vec<Event>, String)> {
-    let patience = Duration::from_secs(2);
+    let timeout = Duration::from_secs(2);
     let target = format!("/v1/events?prefix=k/&limit=1000&wait=500ms&since={since}");
-    let mut http = Http::connect(address, patience).ok()?;
-    let page = http.request("GET", &target, &[], patience).ok()?;
+    let mut http = Http::connect(address, timeout).ok()?;
+    let page = http.request("GET", &target, &[], timeout).ok()?;
     let page = (page.status == 200).then(|| page.json())?;
     let events = page["events"].as_array()?.iter().map(|row| {
         let event = Event::from_json(row);
@@ -145,8 +145,8 @@ fn spawn_pinned_client(
         ..load.servers.clone()
     };
     let (load, is_over) = (Arc::clone(load), Arc::clone(is_over));
-    let (told, name) = (Arc::clone(&load.told), format!("lone{number}"));
-    let mut seat = HttpClient::new(&servers, load.seed, name, told);
+    let (oracle, name) = (Arc::clone(&load.told), format!("lone{number}"));
+    let mut seat = HttpClient::new(&servers, load.seed, name, oracle);
     thread::spawn(move || {
         for turn in 0_u64.. {
             let claim = Claim {
@@ -194,29 +194,29 @@ impl<'a> Nemesis<'a> {
             Fault::Part,
             Fault::Deafen,
         ];
-        let drawn = usize::try_from(self.rng.below(faults.len() as u64)).expect("it is small");
+        let index = usize::try_from(self.rng.below(faults.len() as u64)).expect("it is small");
         let lasts = Duration::from_millis(50 + self.rng.below(2_000));
-        self.inject_fault(faults[drawn], lasts);
+        self.inject_fault(faults[index], lasts);
     }
 
     /// Cuts a follower off from all incoming messages until it has to refuse its clients. The
     /// leader still gets its messages, so earlier forwarded commands are executed.
     fn isolate_follower(&mut self) {
-        let met = 1 + self.members.leader(PATIENCE) % 3;
-        log_step(self.load, &format!("{met} hears no server"));
+        let victim = 1 + self.members.leader(PATIENCE) % 3;
+        log_step(self.load, &format!("{victim} hears no server"));
         let is_over = Arc::new(AtomicBool::new(false));
         let lone =
-            |number| spawn_pinned_client(self.load, self.members.http(met), number, &is_over);
-        let mut asking: Vec<_> = (0..4).map(lone).collect();
+            |number| spawn_pinned_client(self.load, self.members.http(victim), number, &is_over);
+        let mut clients: Vec<_> = (0..4).map(lone).collect();
         wait_for_progress(self.load, "before one is forsaken");
-        self.members.network().drop_inbound(met);
+        self.members.network().drop_inbound(victim);
         // The duration of the fault.
         thread::sleep(KNOWS_LATE);
-        asking.extend((4..8).map(lone));
+        clients.extend((4..8).map(lone));
         thread::sleep(LONG);
-        self.members.network().reconnect(met);
+        self.members.network().reconnect(victim);
         is_over.store(true, Ordering::SeqCst);
-        for one in asking {
+        for one in clients {
             one.join().expect("it does not panic");
         }
         wait_for_progress(self.load, "after one was forsaken");
@@ -226,37 +226,37 @@ impl<'a> Nemesis<'a> {
     fn inject_fault(&mut self, fault: Fault, lasts: Duration) {
         let leader = self.members.leader(PATIENCE);
         let others = usize::try_from(self.rng.below(4)).expect("it is small");
-        let met = 1 + (leader - 1 + others.saturating_sub(1)) % 3;
-        log_step(self.load, &format!("{fault:?} of {met}, {lasts:.1?}"));
-        self.begin(fault, met);
+        let victim = 1 + (leader - 1 + others.saturating_sub(1)) % 3;
+        log_step(self.load, &format!("{fault:?} of {victim}, {lasts:.1?}"));
+        self.begin(fault, victim);
         // The duration of the fault.
         thread::sleep(lasts);
-        self.end(fault, met);
-        wait_for_progress(self.load, &format!("after {fault:?} of {met}"));
+        self.end(fault, victim);
+        wait_for_progress(self.load, &format!("after {fault:?} of {victim}"));
     }
 
-    fn begin(&mut self, fault: Fault, met: usize) {
+    fn begin(&mut self, fault: Fault, victim: usize) {
         match fault {
-            Fault::Kill => self.members.kill(met),
+            Fault::Kill => self.members.kill(victim),
             Fault::KillAll => (1..=3).for_each(|member| self.members.kill(member)),
             Fault::End => {
-                self.members.signal(met, Signal::TERM);
-                self.members.wait_for_exit(met);
+                self.members.signal(victim, Signal::TERM);
+                self.members.wait_for_exit(victim);
             }
-            Fault::Stop => self.members.signal(met, Signal::STOP),
-            Fault::Cut => self.members.network().cut(met),
-            Fault::Part => self.members.network().isolate(met),
-            Fault::Deafen => self.members.network().drop_inbound(met),
+            Fault::Stop => self.members.signal(victim, Signal::STOP),
+            Fault::Cut => self.members.network().cut(victim),
+            Fault::Part => self.members.network().isolate(victim),
+            Fault::Deafen => self.members.network().drop_inbound(victim),
         }
     }
 
-    fn end(&mut self, fault: Fault, met: usize) {
+    fn end(&mut self, fault: Fault, victim: usize) {
         match fault {
-            Fault::Kill | Fault::End => self.members.start(met),
+            Fault::Kill | Fault::End => self.members.start(victim),
             Fault::KillAll => self.members.start_all(),
-            Fault::Stop => self.members.signal(met, Signal::CONT),
-            Fault::Cut => self.members.network().heal(met),
-            Fault::Part | Fault::Deafen => self.members.network().reconnect(met),
+            Fault::Stop => self.members.signal(victim, Signal::CONT),
+            Fault::Cut => self.members.network().heal(victim),
+            Fault::Part | Fault::Deafen => self.members.network().reconnect(victim),
         }
     }
 }

@@ -19,9 +19,9 @@ const ONE_KEY: &str = "one token key is used";
 
 impl Cluster {
     /// Starts the last server, and waits until it logs this.
-    fn start_last(&mut self, says: &str) {
+    fn start_last(&mut self, message: &str) {
         let last = self.serve(SERVERS);
-        last.wait_for_line(PATIENCE, says, |line| line.contains(says).then_some(()));
+        last.wait_for_line(PATIENCE, message, |line| line.contains(message).then_some(()));
         self.servers.push(last);
     }
 
@@ -45,8 +45,8 @@ impl Cluster {
     fn release(&self, lock: &str, mut holder: Process) {
         std::fs::write(self.path(lock), "go\n").expect("it reads");
         let status = holder.wait_for_exit(PATIENCE);
-        let said = holder.output();
-        assert!(status.success() && said.contains("finished"), "{said}");
+        let output = holder.output();
+        assert!(status.success() && output.contains("finished"), "{output}");
     }
 
     /// Takes a step twice, as soon as the servers are ready, and waits until all servers log it.
@@ -66,10 +66,10 @@ impl Cluster {
     }
 
     /// Waits until the old key cannot be dropped for this reason.
-    fn expect_drop_refused(&self, why: &str) {
+    fn expect_drop_refused(&self, reason: &str) {
         let words = ["token-key", "--drop", &self.key()];
-        wait_until(why, || {
-            output_text(&self.run_as_operator(&words)).contains(why)
+        wait_until(reason, || {
+            output_text(&self.run_as_operator(&words)).contains(reason)
         });
     }
 }
@@ -156,21 +156,21 @@ async fn run(port: u16, work: &Work) {
 
 /// Sends a request with a further header, until it succeeds. When the key is dropped, the servers
 /// connect to each other anew. So a request may find no quorum for a moment, and is repeated.
-async fn retry_request(stream: &mut Stream, what: &str, api_key: &str, header: &str) -> Value {
+async fn retry_request(stream: &mut Stream, request_line: &str, api_key: &str, header: &str) -> Value {
     loop {
-        let answer = answer_to(stream, what, api_key, header).await;
+        let answer = answer_to(stream, request_line, api_key, header).await;
         let (head, body) = answer.split_once("\r\n\r\n").expect("it has a body");
         let body: Value = serde_json::from_str(body).expect("it is JSON");
         if head.starts_with("HTTP/1.1 200 ") {
             return body;
         }
-        assert_eq!(body["code"], "no-quorum", "{what}: {answer}");
+        assert_eq!(body["code"], "no-quorum", "{request_line}: {answer}");
     }
 }
 
-async fn answer_to(stream: &mut Stream, what: &str, api_key: &str, header: &str) -> String {
+async fn answer_to(stream: &mut Stream, request_line: &str, api_key: &str, header: &str) -> String {
     let mut request = BytesMut::from(&*format!(
-        "{what} HTTP/1.1\r\nHost: tenure.internal\r\nAuthorization: Bearer {api_key}\r\n\
+        "{request_line} HTTP/1.1\r\nHost: tenure.internal\r\nAuthorization: Bearer {api_key}\r\n\
          {header}Content-Length: 0\r\n\r\n"
     ));
     let sent = stream.write_all(&mut request).await;
@@ -231,10 +231,10 @@ fn a_server_that_missed_a_rotation_says_what_to_do() {
     std::fs::write(&key, &missed).expect("there is room");
     let mut last = cluster.serve(SERVERS);
     assert_eq!(last.wait_for_exit(PATIENCE).code(), Some(78));
-    let said = last.output();
+    let output = last.output();
     assert!(
-        said.contains("copy their newest file to this server"),
-        "{said}"
+        output.contains("copy their newest file to this server"),
+        "{output}"
     );
     std::fs::write(&key, newest).expect("there is room");
     cluster.step(&["--drop", "--lose-locks"], ONE_KEY);

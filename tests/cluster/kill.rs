@@ -12,8 +12,8 @@ const CLIENTS: u64 = 200;
 
 /// The seed from `TENURE_SEED`, or else always the same one.
 pub(crate) fn seed() -> u64 {
-    let given = std::env::var("TENURE_SEED");
-    given.map_or(1, |text| text.parse().expect("TENURE_SEED is a number"))
+    let setting = std::env::var("TENURE_SEED");
+    setting.map_or(1, |text| text.parse().expect("TENURE_SEED is a number"))
 }
 
 #[test]
@@ -25,21 +25,21 @@ fn no_promise_is_broken_by_killing_and_stopping_servers() {
     let mut members = Members::new(3);
     members.start_all();
     let servers = servers(&members, 3);
-    let mut kept = DurableLocks::prepare(&servers, seed);
+    let mut durable = DurableLocks::prepare(&servers, seed);
     let (load, clients) = workload::begin(servers, seed, CLIENTS);
 
     faults::fail_in_turn(&mut members, &load);
     for _ in 0..2 {
         faults::restart_all(&mut members, &load);
-        kept.check();
+        durable.check();
     }
     load.end(clients);
-    kept.check();
-    kept.finish();
+    durable.check();
+    durable.finish();
     assert_same_digests(&members, &[1, 2, 3]);
 
     load.assert_no_violations(&members);
-    for what in [
+    for counter in [
         "granted",
         "released",
         "refused",
@@ -47,9 +47,9 @@ fn no_promise_is_broken_by_killing_and_stopping_servers() {
         "retried",
         "renewed",
     ] {
-        let count = load.oracle.counted(what);
+        let count = load.oracle.counted(counter);
         let tally = load.oracle.tally();
-        assert!(count >= 10, "{what} happened {count} times: {tally}");
+        assert!(count >= 10, "{counter} happened {count} times: {tally}");
     }
 }
 

@@ -37,11 +37,11 @@ fn items(server: SocketAddr) -> usize {
     page["items"].as_array().expect("it is a list").len()
 }
 
-/// Copies bytes until they contain `wanted`, and returns them.
-fn copy_until(mut from: &TcpStream, mut to: Option<&TcpStream>, wanted: &[u8]) -> Vec<u8> {
+/// Copies bytes until they contain `pattern`, and returns them.
+fn copy_until(mut from: &TcpStream, mut to: Option<&TcpStream>, pattern: &[u8]) -> Vec<u8> {
     from.set_read_timeout(Some(PATIENCE)).expect("it is open");
     let (mut seen, mut piece) = (Vec::new(), [0; 4096]);
-    while !seen.windows(wanted.len()).any(|part| part == wanted) {
+    while !seen.windows(pattern.len()).any(|part| part == pattern) {
         let count = from.read(&mut piece).expect("more follows");
         assert!(count > 0, "the connection ended after {seen:?}");
         seen.extend(&piece[..count]);

@@ -60,7 +60,7 @@ pub(crate) fn client_of(members: &Members, first: usize) -> Client {
 }
 
 /// Waits until a count has reached its goal. Fails if it stands still for long.
-pub(crate) async fn wait_for_count(what: &str, goal: usize, count: impl AsyncFn() -> usize) {
+pub(crate) async fn wait_for_count(label: &str, goal: usize, count: impl AsyncFn() -> usize) {
     let (mut last, mut since) = (0, clock::now());
     while last < goal {
         clock::sleep(Duration::from_millis(20)).await;
@@ -69,7 +69,7 @@ pub(crate) async fn wait_for_count(what: &str, goal: usize, count: impl AsyncFn(
             since = clock::now();
         }
         let is_stuck = clock::now().since(since) > 3 * PATIENCE;
-        assert!(!is_stuck, "{what} stand at {last} of {goal}");
+        assert!(!is_stuck, "{label} stand at {last} of {goal}");
     }
 }
 

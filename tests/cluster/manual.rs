@@ -119,20 +119,20 @@ impl Shell {
         let until = Instant::now() + TIMEOUT;
         loop {
             let output = self.command(line).output().expect("there is a shell");
-            let [said, errors] =
+            let [stdout, errors] =
                 [&output.stdout, &output.stderr].map(|it| String::from_utf8_lossy(it));
-            let is_as_shown = match next {
-                "servers" => said.lines().any(|line| line == next), // `doctor` may find a slow disk
+            let is_expected = match next {
+                "servers" => stdout.lines().any(|line| line == next), // `doctor` may find a slow disk
                 _ if next.starts_with("tenure: ") => errors.trim_end() == next,
                 _ if line.ends_with("; exit 3'") => output.status.code() == Some(3),
                 _ => output.status.success(),
             };
-            if is_as_shown {
-                return said.into_owned();
+            if is_expected {
+                return stdout.into_owned();
             }
             let logs: Vec<String> = self.servers.iter().map(Process::output).collect();
             let may_pass = output.status.code() != Some(2) && Instant::now() < until;
-            assert!(may_pass, "{line}: {said}{errors}\n{}", logs.join("\n"));
+            assert!(may_pass, "{line}: {stdout}{errors}\n{}", logs.join("\n"));
             std::thread::park_timeout(Duration::from_millis(100));
         }
     }
@@ -169,22 +169,22 @@ impl Shell {
             let change = self.field("tenure config show -o json", "change");
             self.set("--expect 4711", &format!("--expect {change}"));
         }
-        let said = self.run(line, next);
+        let output = self.run(line, next);
         if line.starts_with("tenure token-key --swap ") {
             let wait = "tenure doctor --root data | grep 'give users with old API keys new ones'";
             self.run(wait, "");
         }
         if line.starts_with("tenure user add ") {
-            self.set("tnr_5f0c…_20cd…", said.trim());
+            self.set("tnr_5f0c…_20cd…", output.trim());
         }
         if let Some(example) = next.strip_prefix("Pushed item ") {
-            let item = said.replace("Pushed item ", "");
+            let item = output.replace("Pushed item ", "");
             self.set(
                 example.trim_end_matches('.'),
                 item.trim_end_matches(['.', '\n']),
             );
         }
-        let joins = said
+        let joins = output
             .lines()
             .filter(|line| line.starts_with("tenure serve --join"));
         for (host, join) in (2..).zip(joins) {

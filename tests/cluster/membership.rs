@@ -26,18 +26,18 @@ fn a_cluster_grows_replaces_its_dead_and_shrinks_under_load() {
     );
     let mut members = Members::bootstrap(7);
     let servers = servers(&members, 7);
-    let mut kept = DurableLocks::prepare(&servers, seed);
+    let mut durable = DurableLocks::prepare(&servers, seed);
     let (load, clients) = workload::begin(servers, seed, CLIENTS);
     join(&mut members, &load, 2);
     join(&mut members, &load, 3);
-    kept.check();
+    durable.check();
     grow_without_one(&mut members, &load);
-    kept.check();
+    durable.check();
     replace_dead_member(&mut members, &load);
-    kept.check();
+    durable.check();
     shrink(&mut members, &load);
     restart_all(&mut members, &load);
-    kept.check();
+    durable.check();
     // No original member is left, so the new server must be told which members exist.
     join(&mut members, &load, 7);
     load.end(clients);
@@ -50,8 +50,8 @@ fn a_cluster_grows_replaces_its_dead_and_shrinks_under_load() {
         remove_leader(&mut members);
     }
     assert_eq!(ids(&members).len(), 1);
-    kept.check();
-    kept.finish();
+    durable.check();
+    durable.finish();
 }
 
 /// A server at a third site that votes but keeps no locks.
@@ -73,17 +73,17 @@ fn a_server_that_only_votes_stands_in_for_one_that_is_lost_and_takes_no_clients(
     }
     let leader = members.leader(PATIENCE);
     assert_ne!(leader, 3, "it never leads");
-    let ask = |member: usize, method, path| {
+    let send = |member: usize, method, path| {
         let mut http = Http::connect(members.http(member), PATIENCE).expect("it listens");
         http.request(method, path, &[], PATIENCE)
             .expect("it answers")
     };
-    let refused = ask(3, "POST", "/v1/locks/a?ttl=60s");
+    let refused = send(3, "POST", "/v1/locks/a?ttl=60s");
     assert_eq!(
         (refused.status, &refused.json()["code"]),
         (503, &"not-ready".into())
     );
-    assert_eq!(ask(3, "GET", "/healthz").status, 200);
+    assert_eq!(send(3, "GET", "/healthz").status, 200);
     assert!(
         members.state(3, Duration::from_secs(2)).is_none(),
         "no native client is served"
@@ -140,13 +140,13 @@ fn replace_dead_member(members: &mut Members, load: &Load) {
     log_step(load, &format!("{dead} is lost"));
     members.kill(dead);
     wait_for_progress(load, "while one is lost");
-    let places = [
+    let addresses = [
         format!("peer={}", members.peer(6)),
         format!("client={}", members.client(6)),
         format!("http={}", members.http(6)),
     ];
-    let places: Vec<&str> = places.iter().map(String::as_str).collect();
-    let printed = members.run_member_command(&["replace", &dead.to_string()], &places);
+    let addresses: Vec<&str> = addresses.iter().map(String::as_str).collect();
+    let printed = members.run_member_command(&["replace", &dead.to_string()], &addresses);
     assert!(printed.contains("start server 6"), "{printed}");
     let text = fs::read_to_string(members.config_file(6)).expect("it is there");
     let text = text.replace("token_file = \"6.token\"", "id = 6");
@@ -237,7 +237,7 @@ fn wait_until_removed(members: &Members, member: usize) {
     });
 }
 
-fn wait_for_voters(members: &Members, what: &str, is_so: impl Fn(&[(usize, bool)]) -> bool) {
+fn wait_for_voters(members: &Members, label: &str, is_so: impl Fn(&[(usize, bool)]) -> bool) {
     let until = Instant::now() + CHANGE_TIMEOUT;
     loop {
         let voters = voters(members);
@@ -247,7 +247,7 @@ fn wait_for_voters(members: &Members, what: &str, is_so: impl Fn(&[(usize, bool)
         let output = || members.output();
         assert!(
             Instant::now() < until,
-            "not {what}: {voters:?}\n{}",
+            "not {label}: {voters:?}\n{}",
             output()
         );
         std::thread::park_timeout(Duration::from_millis(20));

@@ -16,21 +16,21 @@ const ALERTS: &str = include_str!("../../docs/prometheus/alerts.yml");
 fn scrape() -> String {
     let members = Members::bootstrap(1);
     let mut http = Http::connect(members.http(1), PATIENCE).expect("it listens");
-    let mut ask = |method, target, headers| {
+    let mut send = |method, target, headers| {
         let answer = http.request(method, target, headers, PATIENCE);
         answer.expect("it answers")
     };
     let lock = "/v1/locks/disk/7";
-    assert_eq!(ask("POST", lock, &[]).status, 200);
-    assert_eq!(ask("POST", lock, &[]).status, 423);
+    assert_eq!(send("POST", lock, &[]).status, 200);
+    assert_eq!(send("POST", lock, &[]).status, 423);
     let waits = "/v1/locks/disk/7?wait=1h&async=true";
-    let answer = ask("POST", waits, &[("Idempotency-Key", "bob")]);
+    let answer = send("POST", waits, &[("Idempotency-Key", "bob")]);
     assert_eq!(answer.status, 202);
-    assert_eq!(ask("POST", "/v1/queues/deploys/items", &[]).status, 200);
+    assert_eq!(send("POST", "/v1/queues/deploys/items", &[]).status, 200);
     // The queue, the contended lock and its holder appear after the next scrape.
     let until = Instant::now() + PATIENCE;
     loop {
-        let answer = ask("GET", "/metrics", &[]);
+        let answer = send("GET", "/metrics", &[]);
         assert_eq!(answer.status, 200, "{answer:?}");
         if answer.body.contains("lock=\"disk/7\"") {
             return answer.body;
@@ -87,7 +87,7 @@ fn prometheus_accepts_the_metrics() {
 #[test]
 fn every_metric_has_its_row_and_no_rule_names_another() {
     let text = scrape();
-    let told = metric_names(&text);
+    let exported = metric_names(&text);
     let rows: BTreeSet<_> = PAGE
         .lines()
         .filter_map(|line| line.strip_prefix("| `"))
@@ -95,7 +95,7 @@ fn every_metric_has_its_row_and_no_rule_names_another() {
     let rows = rows
         .iter()
         .flat_map(|row| metric_names(row.split('`').next().unwrap_or_default()));
-    assert_eq!(told, rows.collect());
+    assert_eq!(exported, rows.collect());
     let log = "tenure_disk_used_bytes{part=\"log\"} ";
     let log = text.lines().find_map(|line| line.strip_prefix(log));
     let bytes: Option<u64> = log.and_then(|bytes| bytes.parse().ok());
@@ -108,7 +108,7 @@ fn every_metric_has_its_row_and_no_rule_names_another() {
         ("the rules", ALERTS),
         ("the dashboard", DASHBOARD),
     ] {
-        let unknown: Vec<_> = metric_names(text).difference(&told).copied().collect();
+        let unknown: Vec<_> = metric_names(text).difference(&exported).copied().collect();
         assert!(unknown.is_empty(), "{file}: no server tells {unknown:?}");
     }
 }
@@ -120,11 +120,11 @@ fn every_panel_shows_a_metric() {
     assert!(!panels.is_empty());
     for panel in panels {
         let targets = panel["targets"].as_array().expect("a panel asks something");
-        let asks = |target: &serde_json::Value| {
+        let metric_count = |target: &serde_json::Value| {
             target["expr"].as_str().map(|expr| metric_names(expr).len())
         };
         assert!(
-            !targets.is_empty() && targets.iter().all(|target| asks(target) > Some(0)),
+            !targets.is_empty() && targets.iter().all(|target| metric_count(target) > Some(0)),
             "{}",
             panel["title"]
         );

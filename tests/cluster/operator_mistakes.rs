@@ -30,8 +30,8 @@ const DISK: &str = "64m";
 fn operators_find_a_way_out_of_whatever_they_did() {
     let name = "operator_mistakes::operators_find_a_way_out_of_whatever_they_did";
     with_small_disks(name, || {
-        let given = std::env::var("TENURE_OPERATORS").ok();
-        let seconds = given.map(|text| text.parse().expect("TENURE_OPERATORS is a number"));
+        let setting = std::env::var("TENURE_OPERATORS").ok();
+        let seconds = setting.map(|text| text.parse().expect("TENURE_OPERATORS is a number"));
         let time = seconds.map_or(TIME, Duration::from_secs);
         let began = Instant::now();
         let mut seed = seed();
@@ -137,8 +137,8 @@ impl Deployment {
 
     fn pick(&mut self, of: &[usize]) -> Option<usize> {
         let count = u64::try_from(of.len()).expect("they are few");
-        let drawn = usize::try_from(self.rng.below(count.max(1))).expect("it is small");
-        of.get(drawn).copied()
+        let index = usize::try_from(self.rng.below(count.max(1))).expect("it is small");
+        of.get(index).copied()
     }
 
     /// Performs a random action of an operator, or a random fault. It may be refused.
@@ -156,8 +156,8 @@ impl Deployment {
             }
             (2, _) => self.cut_power(),
             (3, Some(one)) => {
-                let place = format!("peer={}", self.members.peer(one));
-                self.operate(&["set", &id], &[&place]);
+                let address = format!("peer={}", self.members.peer(one));
+                self.operate(&["set", &id], &[&address]);
             }
             (4, _) => self.operate(&["promote", &id], &[]),
             (5, _) => self.operate(&["promote", &id, "--quorum-only"], &[]),
@@ -182,9 +182,9 @@ impl Deployment {
     fn operate(&self, verb: &[&str], words: &[&str]) {
         let words = [words, &["--patience", "1s"]].concat();
         let output = self.members.try_member_command(verb, &words);
-        let said = [output.stdout, output.stderr].concat();
-        let said = String::from_utf8_lossy(&said);
-        eprintln!("  member {verb:?} {words:?}: {}", said.trim());
+        let printed = [output.stdout, output.stderr].concat();
+        let printed = String::from_utf8_lossy(&printed);
+        eprintln!("  member {verb:?} {words:?}: {}", printed.trim());
     }
 
     /// Invites and starts a new server. Whether it joins is checked later.
@@ -278,12 +278,12 @@ impl Deployment {
                 self.servers[server - 1] = State::Removed;
             }
         }
-        let shown = self.acquire("after?ttl=1s");
-        assert!(shown["fence"].is_u64(), "{shown}");
-        let kept = self.poll_until("the lock is seen", |site| {
+        let grant = self.acquire("after?ttl=1s");
+        assert!(grant["fence"].is_u64(), "{grant}");
+        let view = self.poll_until("the lock is seen", |site| {
             site.request_any("GET", "/v1/locks/kept")
         });
-        assert_eq!(kept["holders"][0]["fence"], self.fence, "{kept}");
+        assert_eq!(view["holders"][0]["fence"], self.fence, "{view}");
         self.set_addresses();
         self.poll_until("each server serves, or knows that it is removed", |site| {
             let mut running = site.running().into_iter();
@@ -304,13 +304,13 @@ impl Deployment {
             let Some(id) = id.map(|id| id.to_string()) else {
                 continue;
             };
-            let places = [
+            let addresses = [
                 format!("peer={}", self.members.peer(server)),
                 format!("client={}", self.members.client(server)),
                 format!("http={}", self.members.http(server)),
             ];
-            let places: Vec<&str> = places.iter().map(String::as_str).collect();
-            self.operate(&["set", &id], &places);
+            let addresses: Vec<&str> = addresses.iter().map(String::as_str).collect();
+            self.operate(&["set", &id], &addresses);
         }
     }
 
@@ -336,20 +336,20 @@ impl Deployment {
     }
 
     fn request(&self, server: usize, method: &str, path: &str) -> Option<Value> {
-        let patience = Duration::from_secs(2);
-        let mut http = Http::connect(self.members.http(server), patience).ok()?;
-        let answer = http.request(method, path, &[], patience).ok()?;
+        let timeout = Duration::from_secs(2);
+        let mut http = Http::connect(self.members.http(server), timeout).ok()?;
+        let answer = http.request(method, path, &[], timeout).ok()?;
         (answer.status == 200).then(|| answer.json())
     }
 
-    fn poll_until<T>(&mut self, what: &str, look: impl Fn(&mut Self) -> Option<T>) -> T {
+    fn poll_until<T>(&mut self, label: &str, poll: impl Fn(&mut Self) -> Option<T>) -> T {
         let until = Instant::now() + RECOVERY.max(PATIENCE);
         loop {
-            if let Some(found) = look(self) {
+            if let Some(found) = poll(self) {
                 return found;
             }
             let output = || self.members.output();
-            assert!(Instant::now() < until, "not so: {what}\n{}", output());
+            assert!(Instant::now() < until, "not so: {label}\n{}", output());
             std::thread::park_timeout(Duration::from_millis(20));
         }
     }

@@ -86,19 +86,19 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 
 impl Oracle {
     /// Records a broken promise.
-    pub(crate) fn add_violation(&self, what: String) {
-        eprintln!("WRONG: {what}");
-        lock(&self.wrong).push(what);
+    pub(crate) fn add_violation(&self, message: String) {
+        eprintln!("WRONG: {message}");
+        lock(&self.wrong).push(message);
     }
 
     /// Counts something that should happen sometimes.
-    pub(crate) fn count(&self, what: &'static str) {
-        *lock(&self.tally).entry(what).or_default() += 1;
+    pub(crate) fn count(&self, counter: &'static str) {
+        *lock(&self.tally).entry(counter).or_default() += 1;
     }
 
     /// How often this was counted.
-    pub(crate) fn counted(&self, what: &str) -> u64 {
-        lock(&self.tally).get(what).copied().unwrap_or(0)
+    pub(crate) fn counted(&self, counter: &str) -> u64 {
+        lock(&self.tally).get(counter).copied().unwrap_or(0)
     }
 
     pub(crate) fn tally(&self) -> String {
@@ -135,7 +135,7 @@ impl Oracle {
         let mut wrong = lock(&self.wrong).clone();
         for (name, key) in &mut *lock(&self.keys) {
             key.held.sort_by_key(|held| held.fence);
-            wrong.extend(check_grants(&key.held).map(|what| format!("{name}: {what}")));
+            wrong.extend(check_grants(&key.held).map(|message| format!("{name}: {message}")));
         }
         wrong
     }
@@ -168,8 +168,8 @@ fn check_grants(held: &[Held]) -> impl Iterator<Item = String> + '_ {
         }
         // A few neighbours are enough, since an overtaken claim is granted soon after.
         let overtaken = held[index + 1..].iter().take(400).find(|after| {
-            let came = after.entered.zip(now.entered);
-            excludes(now, after) && came.is_some_and(|(after, now)| after.is_before(now))
+            let entered = after.entered.zip(now.entered);
+            excludes(now, after) && entered.is_some_and(|(after, now)| after.is_before(now))
         });
         overtaken.map(|after| format!("out of order: {after}\n  came before\n  {now}"))
     })

@@ -94,11 +94,11 @@ fn a_crowd_that_waits_and_listens_hears_the_end() {
     members.start_all();
     let connect = || Http::connect(members.http(1), PATIENCE).expect("it listens");
     let mut holder = connect();
-    let mut ask = |method: &str, path: &str, token: &str| {
+    let mut send = |method: &str, path: &str, token: &str| {
         let answer = holder.request(method, path, &[("Lock-Token", token)], PATIENCE);
         answer.expect("it answers").json()
     };
-    let held = ask("POST", "/v1/locks/crowd?ttl=none", "");
+    let held = send("POST", "/v1/locks/crowd?ttl=none", "");
     let token = held["token"].as_str().expect("it is free");
     let begin = |target: &str, method: &str, headers: &[(&str, &str)]| {
         let mut one = connect();
@@ -109,7 +109,7 @@ fn a_crowd_that_waits_and_listens_hears_the_end() {
     let wait = |_| begin("/v1/locks/crowd?mode=shared&wait=10m", "POST", &[]);
     let mut waiters: Vec<Http> = (0..WAITERS).map(wait).collect();
     let until = Instant::now() + PATIENCE;
-    while ask("GET", "/v1/locks/crowd", "")["waiting"] != WAITERS {
+    while send("GET", "/v1/locks/crowd", "")["waiting"] != WAITERS {
         assert!(Instant::now() < until, "not all wait in line");
     }
     let accept = [("Accept", "text/event-stream")];
@@ -120,7 +120,7 @@ fn a_crowd_that_waits_and_listens_hears_the_end() {
             .expect("its stream begins");
     }
 
-    ask("DELETE", "/v1/locks/crowd", token);
+    send("DELETE", "/v1/locks/crowd", token);
     let until = Instant::now() + PATIENCE;
     for one in &mut waiters {
         assert_eq!(one.receive(until).expect("it is its turn").status, 200);

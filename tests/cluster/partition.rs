@@ -18,8 +18,8 @@ const CUTS: u64 = 4;
 fn a_leader_that_is_cut_off_is_replaced_and_found_again() {
     let name = "partition::a_leader_that_is_cut_off_is_replaced_and_found_again";
     in_network_namespace(name, || {
-        let given = std::env::var("TENURE_CUTS").ok();
-        let cuts = given.map_or(CUTS, |text| text.parse().expect("TENURE_CUTS is a number"));
+        let setting = std::env::var("TENURE_CUTS").ok();
+        let cuts = setting.map_or(CUTS, |text| text.parse().expect("TENURE_CUTS is a number"));
         let mut members = Members::in_network(3);
         for member in 1..=3 {
             let mut command = members.command(member);
@@ -48,13 +48,13 @@ fn cut_and_heal(members: &mut Members, is_long: bool) -> (Duration, Duration) {
     assert_same_digests(members, &[1, 2, 3]);
     wait_for_links_up(members, old);
     let mut probe = Probe::at(members, 1 + old % 3);
-    let said = [1, 2, 3].map(|member| members.process(member).line_count());
+    let line_counts = [1, 2, 3].map(|member| members.process(member).line_count());
     members.network().cut(old);
     let grant = probe.next_grant(members);
     let leader = members.leader_except(old, PATIENCE);
     assert_ne!(leader, old);
     if is_long {
-        wait_for_links_down(members, old, said);
+        wait_for_links_down(members, old, line_counts);
     }
     members.network().heal(old);
     let healed = Instant::now();
@@ -66,8 +66,8 @@ fn cut_and_heal(members: &mut Members, is_long: bool) -> (Duration, Duration) {
                 .leader
                 .is_some_and(|now| now != NodeId::new(old as u64))
         };
-        let wanted = members.state(leader, PATIENCE).map(|state| state.applied);
-        if state.is_some_and(|state| is_back(&state) && Some(state.applied) >= wanted) {
+        let target = members.state(leader, PATIENCE).map(|state| state.applied);
+        if state.is_some_and(|state| is_back(&state) && Some(state.applied) >= target) {
             return (grant, healed.elapsed());
         }
         assert!(
@@ -83,14 +83,14 @@ fn cut_and_heal(members: &mut Members, is_long: bool) -> (Duration, Duration) {
 /// one by one, and only an existing one can be given up.
 fn wait_for_links_up(members: &mut Members, member: usize) {
     let begun = Instant::now();
-    let is_up = |said: &str, peer: usize| {
+    let is_up = |log: &str, peer: usize| {
         // Both ends may connect at once. Then the second connection is aborted.
-        let said = said.lines().filter(|line| !line.contains("aborted"));
+        let log = log.lines().filter(|line| !line.contains("aborted"));
         let (made, gone) = (
             format!("connected peer={peer}"),
             format!("server {peer} at"),
         );
-        let mut last = said.filter(|line| line.contains(&made) || line.contains(&gone));
+        let mut last = log.filter(|line| line.contains(&made) || line.contains(&gone));
         last.next_back().is_some_and(|line| line.contains(&made))
     };
     while !(1..=3)
@@ -107,8 +107,8 @@ fn wait_for_links_up(members: &mut Members, member: usize) {
 }
 
 /// Waits until both ends of each connection to a member have reported that the other is silent.
-fn wait_for_links_down(members: &mut Members, cut: usize, said: [usize; 3]) {
-    for (member, said) in (1..=3).zip(said) {
+fn wait_for_links_down(members: &mut Members, cut: usize, offset: [usize; 3]) {
+    for (member, offset) in (1..=3).zip(offset) {
         let peers = (1..=3).filter(|peer| member != *peer && (member == cut || *peer == cut));
         for peer in peers {
             let gone = format!("server {peer} at");
@@ -117,7 +117,7 @@ fn wait_for_links_down(members: &mut Members, cut: usize, said: [usize; 3]) {
                 silent.then_some(())
             };
             let process = members.process(member);
-            process.wait_for_line_after(said, PATIENCE, "a link to be given up", is_gone);
+            process.wait_for_line_after(offset, PATIENCE, "a link to be given up", is_gone);
         }
     }
 }

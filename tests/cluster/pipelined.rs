@@ -26,8 +26,8 @@ fn a_thousand_lists_wait_for_their_client_and_are_all_answered() {
     members.leader(PATIENCE);
     let connect = || Native::connect(members.client(1), PATIENCE).expect("it listens");
     let (mut slow, mut other) = (connect(), connect());
-    let mut ask = |ask: &ClientRequest| {
-        let answered = other.request(RequestId::default(), &RetryIdentity::None, ask, PATIENCE);
+    let mut request = |request: &ClientRequest| {
+        let answered = other.request(RequestId::default(), &RetryIdentity::None, request, PATIENCE);
         answered.expect("it answers").message
     };
     for number in 0..LOCKS {
@@ -35,7 +35,7 @@ fn a_thousand_lists_wait_for_their_client_and_are_all_answered() {
             value: Some(vec![b'v'; 4096].into()),
             ..Write::on(Key::from_path(&number.to_string()).expect("it is a name"))
         });
-        ask(&ClientRequest::Write { write, proof: None });
+        request(&ClientRequest::Write { write, proof: None });
     }
     let list = ClientRequest::Read(Query::List(Listing {
         limit: LOCKS,
@@ -45,9 +45,9 @@ fn a_thousand_lists_wait_for_their_client_and_are_all_answered() {
         slow.send_request(id, &RetryIdentity::None, &list)
             .expect("it reads");
     }
-    (0..400).for_each(|_| assert_is_page(&ask(&list)));
+    (0..400).for_each(|_| assert_is_page(&request(&list)));
     for _ in 0..1000 {
-        let heard = slow.receive(Instant::now() + PATIENCE);
-        assert_is_page(&heard.expect("it answers").message);
+        let received = slow.receive(Instant::now() + PATIENCE);
+        assert_is_page(&received.expect("it answers").message);
     }
 }

@@ -40,13 +40,13 @@ fn a_receipt_of_one_server_is_checked_by_the_keys_of_another() {
     let leader = members.leader(PATIENCE);
     let connect = |member| Http::connect(members.http(member), PATIENCE).expect("it listens");
     let mut http = connect(leader);
-    let mut ask = |path: &str, headers: &[(&str, &str)]| {
+    let mut send = |path: &str, headers: &[(&str, &str)]| {
         let answer = http.request("POST", path, headers, PATIENCE);
         answer.expect("it answers").json()
     };
-    let granted = ask("/v1/locks/disk/7?holder=ann", &[]);
+    let granted = send("/v1/locks/disk/7?holder=ann", &[]);
     let token = granted["token"].as_str().expect("it is granted");
-    let verified = ask(
+    let verified = send(
         "/v1/locks/disk/7:verify?receipt=true",
         &[("Lock-Token", token)],
     );
@@ -55,10 +55,10 @@ fn a_receipt_of_one_server_is_checked_by_the_keys_of_another() {
     let other = connect(leader % 3 + 1).request("GET", "/.well-known/jwks.json", &[], PATIENCE);
     let keys = other.expect("it answers").body;
     let good = check(&receipt, &keys);
-    let said = String::from_utf8_lossy(&good.stdout);
+    let stdout = String::from_utf8_lossy(&good.stdout);
     let errors = String::from_utf8_lossy(&good.stderr);
     let expected = format!("ann had disk/7 under fence {}\n", granted["fence"]);
-    assert_eq!(said, expected, "{errors}");
+    assert_eq!(stdout, expected, "{errors}");
 
     // Changes one character of the claims, in the middle of the signed part.
     let middle = receipt.find('.').expect("it has three parts") + 20;
@@ -86,9 +86,9 @@ fn the_client_in_the_manual_works_with_the_lock_and_releases_it() {
         .env("SERVERS", servers.join(","))
         .output()
         .expect("Node.js is there");
-    let said = String::from_utf8_lossy(&output.stdout);
+    let stdout = String::from_utf8_lossy(&output.stdout);
     let errors = String::from_utf8_lossy(&output.stderr);
-    assert!(said.starts_with("deploying under fence "), "{said}{errors}");
+    assert!(stdout.starts_with("deploying under fence "), "{stdout}{errors}");
 
     let mut http = Http::connect(members.http(leader), PATIENCE).expect("it listens");
     let lock = http.request("GET", "/v1/locks/deploy/prod", &[], PATIENCE);

@@ -82,16 +82,16 @@ impl Hosts {
     }
 
     /// Repeats a command until it succeeds with the expected output.
-    fn retry_until(&self, host: usize, words: &str, wanted: impl Fn(&str) -> bool) -> String {
+    fn retry_until(&self, host: usize, words: &str, is_done: impl Fn(&str) -> bool) -> String {
         let until = Instant::now() + TIMEOUT;
         loop {
             let output = self.tenure(host, words);
-            let said = text(&output.stdout);
-            if output.status.success() && wanted(&said) {
-                return said;
+            let stdout = text(&output.stdout);
+            if output.status.success() && is_done(&stdout) {
+                return stdout;
             }
             let errors = text(&output.stderr);
-            assert!(Instant::now() < until, "tenure {words}: {said}{errors}");
+            assert!(Instant::now() < until, "tenure {words}: {stdout}{errors}");
         }
     }
 }
@@ -217,9 +217,9 @@ fn an_admin_logs_in_and_adds_ci(hosts: &Hosts) -> String {
         .stdin(key)
         .output();
     let login = login.expect("it runs");
-    let said = text(&login.stdout);
-    let curl = said.strip_prefix("Logged in as ann. For curl:  curl ");
-    let curl = curl.unwrap_or_else(|| panic!("{said}{}", text(&login.stderr)));
+    let stdout = text(&login.stdout);
+    let curl = stdout.strip_prefix("Logged in as ann. For curl:  curl ");
+    let curl = curl.unwrap_or_else(|| panic!("{stdout}{}", text(&login.stderr)));
     let curl: Vec<&str> = curl.split_whitespace().collect();
     let [option, file, locks] = curl[..] else {
         panic!("{curl:?}")

@@ -16,8 +16,8 @@ fn a_server_that_is_asked_to_stop_answers_first() {
     let mut members = Members::new(3);
     members.start_all();
     let leader = members.leader(PATIENCE);
-    let asked = 1 + leader % 3;
-    let mut native = Native::connect(members.client(asked), PATIENCE).expect("it listens");
+    let follower = 1 + leader % 3;
+    let mut native = Native::connect(members.client(follower), PATIENCE).expect("it listens");
     // The leader is stopped, so forwarded requests wait.
     members.signal(leader, Signal::STOP);
     let (id, then) = (RequestId::new(7), RequestId::new(8));
@@ -40,14 +40,14 @@ fn a_server_that_is_asked_to_stop_answers_first() {
         message.id, then,
         "it took the claim before, and owes the answer"
     );
-    members.signal(asked, Signal::TERM);
+    members.signal(follower, Signal::TERM);
     members.signal(leader, Signal::CONT);
-    let heard = native.receive(until).expect("it answers before it goes");
+    let received = native.receive(until).expect("it answers before it goes");
     let is_granted = |answer: &Answer| matches!(answer, Answer::Granted(_));
     assert!(
-        matches!(&heard.message, ServerMessage::Decided { answer, .. } if is_granted(answer)),
-        "{heard:?}"
+        matches!(&received.message, ServerMessage::Decided { answer, .. } if is_granted(answer)),
+        "{received:?}"
     );
-    let status = members.process(asked).wait_for_exit(PATIENCE);
+    let status = members.process(follower).wait_for_exit(PATIENCE);
     assert!(status.success(), "{status}");
 }

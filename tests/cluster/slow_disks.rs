@@ -156,8 +156,8 @@ fn a_leader_transfer_waits_for_a_slow_election() {
     (1..=3).for_each(|member| set_sync_ms(&members, member, 700));
     wait_for_stable_leader(&members, leader, "slow");
     let to = members.leader(CASE_TIMEOUT) % 3 + 1;
-    let said = members.run_member_command(&["transfer", &to.to_string()], &[]);
-    assert_eq!(said, format!("Server {to} leads.\n"));
+    let output = members.run_member_command(&["transfer", &to.to_string()], &[]);
+    assert_eq!(output, format!("Server {to} leads.\n"));
 }
 
 /// The disk was fast, so the sync that hangs is one of the node's own thread.

@@ -37,14 +37,14 @@ fn openssl_gets_no_older_version_of_tls() {
             command.args(["127.0.0.1", "-connect", &format!("127.0.0.1:{port}")]);
             command.args([version, "-CAfile"]).arg(authority);
             let output = command.stdin(Stdio::null()).output().expect("it runs");
-            let said = [output.stdout, output.stderr].concat();
-            let said = String::from_utf8_lossy(&said).into_owned();
-            (output.status.success(), said)
+            let printed = [output.stdout, output.stderr].concat();
+            let printed = String::from_utf8_lossy(&printed).into_owned();
+            (output.status.success(), printed)
         };
-        let (is_connected, said) = connect("-tls1_3");
-        assert!(is_connected && said.contains("Verification: OK"), "{said}");
-        let (is_connected, said) = connect("-tls1_2");
-        assert!(!is_connected, "{said}");
+        let (is_connected, printed) = connect("-tls1_3");
+        assert!(is_connected && printed.contains("Verification: OK"), "{printed}");
+        let (is_connected, printed) = connect("-tls1_2");
+        assert!(!is_connected, "{printed}");
     });
 }
 
@@ -56,8 +56,8 @@ fn takes_and_releases_a_lock(program: &str, client: &str) {
     with_secure_server(|port, key, authority| {
         let mut command = Command::new(program);
         command.arg(tests().join("cluster/third_party_clients").join(client));
-        let said = run(command.args([port, key]).arg(authority));
-        assert_eq!(said, "200 TLSv1.3\n200\n");
+        let output = run(command.args([port, key]).arg(authority));
+        assert_eq!(output, "200 TLSv1.3\n200\n");
     });
 }
 

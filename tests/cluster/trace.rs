@@ -22,13 +22,13 @@ fn a_request_has_one_name_in_the_logs_of_all_servers() {
     let mut members = Members::new(3);
     for member in 1..=3 {
         let mut command = members.command(member);
-        let wanted = "info,tenure_http=debug,tenure_host=debug";
-        command.env("TENURE_LOG", wanted);
+        let filter = "info,tenure_http=debug,tenure_host=debug";
+        command.env("TENURE_LOG", filter);
         members.start_with(member, command.args(["--log-format", "json"]));
     }
     let leader = members.leader(PATIENCE);
-    let asked = 1 + leader % 3;
-    let mut http = Http::connect(members.http(asked), PATIENCE).expect("it listens");
+    let follower = 1 + leader % 3;
+    let mut http = Http::connect(members.http(follower), PATIENCE).expect("it listens");
     let traceparent = format!("00-{TRACE}-00f067aa0ba902b7-01");
     let headers = [("traceparent", traceparent.as_str())];
     let answer = http.request("POST", "/v1/locks/a?holder=ann", &headers, PATIENCE);
@@ -38,10 +38,10 @@ fn a_request_has_one_name_in_the_logs_of_all_servers() {
         (200, Some(TRACE))
     );
 
-    let line = find_log_line(&mut members, asked, "a request was answered");
+    let line = find_log_line(&mut members, follower, "a request was answered");
     assert_eq!(
         (&line["server"], &line["status"]),
-        (&asked.into(), &200.into())
+        (&follower.into(), &200.into())
     );
     // The path is logged without its query, which may contain a token.
     assert_eq!(
@@ -63,8 +63,8 @@ fn a_request_has_one_name_in_the_logs_of_all_servers() {
     let line = find_log_line(&mut members, leader, "a request was answered");
     assert_eq!(line["path"], "/v1/server");
     for member in 1..=3 {
-        let said = members.process(member).output();
-        let odd = said
+        let output = members.process(member).output();
+        let odd = output
             .lines()
             .find(|line| serde_json::from_str::<Value>(line).is_err());
         assert_eq!(odd, None, "every line is an object");

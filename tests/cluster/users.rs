@@ -64,9 +64,9 @@ fn assert_done(output: &Output) {
 }
 
 #[track_caller]
-fn assert_refused(output: &Output, why: &str) {
+fn assert_refused(output: &Output, reason: &str) {
     assert!(
-        !output.status.success() && output_text(output).contains(why),
+        !output.status.success() && output_text(output).contains(reason),
         "{output:?}"
     );
 }
@@ -221,27 +221,27 @@ fn explain_says_of_a_user_what_the_servers_tell_that_user() {
         ("{e=1u8,f=1u8}", true),
         ("{e=1u8,f=1u8} --overlap", false),
     ] {
-        let (told, explained) = (explain(claim, None), explain(claim, Some("ci")));
+        let (own, explained) = (explain(claim, None), explain(claim, Some("ci")));
         assert_eq!(
-            told.status.success(),
+            own.status.success(),
             is_allowed,
             "{claim}: {}",
-            output_text(&told)
+            output_text(&own)
         );
         assert_eq!(
             explained.status.code(),
-            told.status.code(),
+            own.status.code(),
             "{claim}: {}",
             output_text(&explained)
         );
         // Only the operator has given `--root`, which the advised command then has too.
         let root = format!(" --root {}", cluster.folder.path().display());
-        let why = text(&told.stderr)
+        let reason = text(&own.stderr)
             .replace("tenure: ", "")
             .replace(" (forbidden)", "")
             .replace('\n', &format!("{root}\n"));
         assert!(
-            text(&explained.stderr).ends_with(&why),
+            text(&explained.stderr).ends_with(&reason),
             "{claim}: {}",
             output_text(&explained)
         );
@@ -283,7 +283,7 @@ fn a_certificate_of_a_user_counts_as_its_api_key() {
         ]);
         output_text(&curl.output().expect("it runs"))
     };
-    let assert_says = |answer: String, part: &str| assert!(answer.contains(part), "{answer}");
+    let assert_contains = |answer: String, part: &str| assert!(answer.contains(part), "{answer}");
     cluster.change(&[
         "user",
         "add",
@@ -298,8 +298,8 @@ fn a_certificate_of_a_user_counts_as_its_api_key() {
         .permissions()
         .mode();
     assert_eq!(mode & 0o777, 0o600);
-    assert_says(curl(&first, "cart/1"), "\"token\":");
-    assert_says(curl(&first, "billing/7"), "user web may not lock billing/7");
+    assert_contains(curl(&first, "cart/1"), "\"token\":");
+    assert_contains(curl(&first, "billing/7"), "user web may not lock billing/7");
     assert!(!cluster.change(&["user", "ls"]).contains("(old)"));
 
     let other = cluster.api_key(&["user", "add", "other"]);
@@ -325,13 +325,13 @@ fn a_certificate_of_a_user_counts_as_its_api_key() {
         "no user",
     );
     assert!(!cluster.path("none").exists());
-    assert_says(curl(&first, "cart/3"), "\"token\":");
+    assert_contains(curl(&first, "cart/3"), "\"token\":");
 
     cluster.change(&["user", "key", "web", "--only", "--cert", &second]);
-    assert_says(curl(&first, "cart/4"), "unknown API key");
-    assert_says(curl(&second, "cart/4"), "\"token\":");
+    assert_contains(curl(&first, "cart/4"), "unknown API key");
+    assert_contains(curl(&second, "cart/4"), "\"token\":");
     cluster.change(&["user", "rm", "web"]);
-    assert_says(curl(&second, "cart/5"), "unknown API key");
+    assert_contains(curl(&second, "cart/5"), "unknown API key");
 }
 
 #[test]
@@ -350,7 +350,7 @@ fn an_operator_reads_the_configuration_without_a_majority() {
             .status
             .success()
     });
-    for (words, shown) in [
+    for (words, expected) in [
         (["user", "ls"], "ann"),
         (["member", "ls"], " down "),
         (["config", "show"], "members_min"),
@@ -358,7 +358,7 @@ fn an_operator_reads_the_configuration_without_a_majority() {
     ] {
         let output = cluster.run_as_operator(&brief(&words));
         assert_done(&output);
-        assert!(text(&output.stdout).contains(shown), "{output:?}");
+        assert!(text(&output.stdout).contains(expected), "{output:?}");
         assert!(
             text(&output.stderr).contains("may be outdated"),
             "{output:?}"

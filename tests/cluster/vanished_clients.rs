@@ -25,17 +25,17 @@ fn a_lock_is_not_kept_for_a_machine_that_vanished() {
         members.leader(PATIENCE);
         let address = members.http(1);
         let connect = || Http::connect(address, PATIENCE).expect("it listens");
-        let ask = |method: &str, headers: &[(&str, &str)]| {
+        let send = |method: &str, headers: &[(&str, &str)]| {
             let answer = connect().request(method, LOCK, headers, PATIENCE);
             answer.expect("it answers").json()
         };
-        let held = ask("POST", &[]);
+        let held = send("POST", &[]);
         let mut waits = connect();
-        let said = waits.send_request("POST", &format!("{LOCK}?ttl=none&wait=1h"), &[], "");
-        said.expect("it is connected");
-        wait_until("it waits", || ask("GET", &[])["waiting"] == 1);
+        let sent = waits.send_request("POST", &format!("{LOCK}?ttl=none&wait=1h"), &[], "");
+        sent.expect("it is connected");
+        wait_until("it waits", || send("GET", &[])["waiting"] == 1);
         let _idle = Native::connect(members.client(1), PATIENCE).expect("it listens");
-        let said = members.process(1).line_count();
+        let sent = members.process(1).line_count();
         members.network().cut(1);
         let begun = Instant::now();
         for ended in ["an HTTP connection ended", "a client disconnected"] {
@@ -43,16 +43,16 @@ fn a_lock_is_not_kept_for_a_machine_that_vanished() {
             let is_it = |line: &str| line.contains(ended).then_some(());
             members
                 .process(1)
-                .wait_for_line_after(said, left, ended, is_it);
+                .wait_for_line_after(sent, left, ended, is_it);
         }
         members.network().heal(1);
 
         // The server logs the end of the connection before the log has decided the cancellation.
         let healed = Instant::now();
-        wait_until("its caller is gone", || ask("GET", &[])["waiting"] == 0);
+        wait_until("its caller is gone", || send("GET", &[])["waiting"] == 0);
         assert!(healed.elapsed() < DECIDED, "it was not cancelled at once");
         let token = held["token"].as_str().expect("it is granted");
-        ask("DELETE", &[("Lock-Token", token)]);
-        assert_eq!(ask("GET", &[])["state"], "free");
+        send("DELETE", &[("Lock-Token", token)]);
+        assert_eq!(send("GET", &[])["state"], "free");
     });
 }

@@ -103,8 +103,8 @@ pub(crate) fn run(load: &Arc<Load>, number: u64) {
         load: Arc::clone(load),
         rng: Rng::new(Seed::new(seed)),
         seat: if number.is_multiple_of(2) || load.servers.native.is_empty() {
-            let told = Arc::clone(&load.told);
-            ProtocolClient::Http(HttpClient::new(&load.servers, seed, name.clone(), told))
+            let oracle = Arc::clone(&load.told);
+            ProtocolClient::Http(HttpClient::new(&load.servers, seed, name.clone(), oracle))
         } else {
             ProtocolClient::Native(Box::new(NativeClient::new(
                 &load.servers,
@@ -117,9 +117,9 @@ pub(crate) fn run(load: &Arc<Load>, number: u64) {
     // Half of the native clients have a session.
     if let ProtocolClient::Native(seat) = &mut client.seat
         && number % 4 == 1
-        && let Err(why) = seat.open_session(&client.name)
+        && let Err(reason) = seat.open_session(&client.name)
     {
-        load.oracle.add_violation(why);
+        load.oracle.add_violation(reason);
         return;
     }
     while !load.stop.load(Ordering::Relaxed) {
@@ -186,19 +186,19 @@ impl Client {
         match ended {
             AcquireOutcome::Granted(grant) => self.hold(&claim, &grant, &retry, goes_away),
             AcquireOutcome::Refused(code) => self.check_refusal(&claim, code),
-            AcquireOutcome::NoAnswer(why) => self.oracle().add_violation(why),
+            AcquireOutcome::NoAnswer(reason) => self.oracle().add_violation(reason),
         }
         if self.one_in(4)
             && let ProtocolClient::Http(seat) = &mut self.seat
-            && let Err(why) = seat.inspect(&claim.key)
+            && let Err(reason) = seat.inspect(&claim.key)
         {
-            self.oracle().add_violation(why);
+            self.oracle().add_violation(reason);
         }
         if self.one_in(8)
             && let ProtocolClient::Native(seat) = &mut self.seat
-            && let Err(why) = seat.keep_alive()
+            && let Err(reason) = seat.keep_alive()
         {
-            self.oracle().add_violation(why);
+            self.oracle().add_violation(reason);
         }
     }
 
@@ -259,7 +259,7 @@ impl Client {
     }
 
     /// Releases a lock. If its holder still believes in it, the lock counts as held until then.
-    fn release_and_check(&mut self, grant: &Grant, is_believed: bool) {
+    fn release_and_check(&mut self, grant: &Grant, is_trusted: bool) {
         let (once, twice) = (self.one_in(8), self.one_in(8));
         let before = match &mut self.seat {
             ProtocolClient::Http(seat) if once => seat.release_once(grant),
@@ -272,7 +272,7 @@ impl Client {
                     KnownOutcome::Done => already,
                     KnownOutcome::Unknown => true,
                 };
-                if is_believed && !is_true {
+                if is_trusted && !is_true {
                     let (name, was) = (&self.name, if already { "lost" } else { "still there" });
                     self.oracle().add_violation(format!(
                         "{name}: a lock whose release was told {before:?} was {was}: {grant:?}"
@@ -280,7 +280,7 @@ impl Client {
                 }
                 self.oracle().count("released");
             }
-            Err(why) => self.oracle().add_violation(format!("{}: {why}", self.name)),
+            Err(reason) => self.oracle().add_violation(format!("{}: {reason}", self.name)),
         }
     }
 
@@ -294,19 +294,19 @@ impl Client {
     /// Checks that the answer to a renewal matches the state of the lock.
     fn check_renewal(&mut self, grant: &Grant, until: Instant) {
         if let ProtocolClient::Http(seat) = &mut self.seat
-            && let Err(why) = seat.renew_once(grant, LEASE)
+            && let Err(reason) = seat.renew_once(grant, LEASE)
             && Instant::now() < until
         {
-            self.oracle().add_violation(why);
+            self.oracle().add_violation(reason);
         }
     }
 
     /// Repeats the request of a released grant. The answer must report that grant, and no new one.
     fn retry_after_release(&mut self, claim: &Claim, grant: &Grant, retry: &Retry) {
-        let (ProtocolClient::Http(seat), Retry::Http(wanted)) = (&mut self.seat, retry) else {
+        let (ProtocolClient::Http(seat), Retry::Http(request)) = (&mut self.seat, retry) else {
             return;
         };
-        match seat.repeat_elsewhere(claim, wanted) {
+        match seat.repeat_elsewhere(claim, request) {
             Some(AcquireOutcome::Granted(second)) => self.oracle().add_violation(format!(
                 "{}: {grant:?} was given back, and retried: {second:?}",
                 self.name

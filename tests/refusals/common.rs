@@ -23,9 +23,9 @@ impl Service {
         let leader = members.leader(PATIENCE);
         let service = Self { members, leader };
         let life = Lifetime::Static;
-        let ask = acquire("before", Mode::Exclusive, life, Duration::ZERO, "before");
+        let request = acquire("before", Mode::Exclusive, life, Duration::ZERO, "before");
         let mut native = service.native();
-        let granted = native.request(RequestId::new(7), &RetryIdentity::None, &ask, PATIENCE);
+        let granted = native.request(RequestId::new(7), &RetryIdentity::None, &request, PATIENCE);
         let message = granted.expect("the server answers").message;
         assert!(
             matches!(message, ServerMessage::Decided { .. }),
@@ -44,10 +44,10 @@ impl Service {
         state.expect("the server answers")
     }
 
-    /// Runs `what`, after which the server must still run with the same state.
-    pub(crate) fn assert_unchanged<T>(&mut self, what: impl FnOnce(&mut Self) -> T) -> T {
+    /// Runs `action`, after which the server must still run with the same state.
+    pub(crate) fn assert_unchanged<T>(&mut self, action: impl FnOnce(&mut Self) -> T) -> T {
         let before = self.state();
-        let done = what(self);
+        let done = action(self);
         assert!(!self.members.process(self.leader).has_exited(), "it runs");
         let after = self.state();
         assert_eq!(before, after, "the state changed");

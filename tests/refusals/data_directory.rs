@@ -243,7 +243,7 @@ fn a_backup_from_a_data_directory_changes_nothing_in_it() {
 fn the_advice_for_a_log_without_its_end_leads_to_higher_fences() {
     let mut server = bootstrapped_server();
     let (data, segment) = (server.data(1), server.data(1).join("wal/00000001.seg"));
-    let (kept, _) = take(&server, "kept");
+    let (fence, _) = take(&server, "kept");
     server.kill(1);
     let earlier = fs::read(&segment).expect("it is there");
     start(&mut server, &[]).expect("it starts");
@@ -258,7 +258,7 @@ fn the_advice_for_a_log_without_its_end_leads_to_higher_fences() {
     let warned = String::from_utf8_lossy(&saved.stderr);
     assert!(warned.contains("has lost its end"), "{warned}");
     let restored = Members::restored(1, &backup, &data.join("token.key"));
-    assert_eq!(holder_of(&restored, "kept"), Some(kept));
+    assert_eq!(holder_of(&restored, "kept"), Some(fence));
     assert!(take(&restored, "lost").0 > lost);
 }
 
@@ -268,7 +268,7 @@ fn a_backup_and_doctor_tell_what_is_wrong_with_the_file_of_the_end() {
     take(&server, "x");
     server.kill(1);
     let data = server.data(1);
-    let assert_told = |problem: &str| {
+    let assert_reported = |problem: &str| {
         let (_, saved) = save(&server, ["--data", &data.to_string_lossy()]);
         let mut doctor = Command::new(tenure());
         doctor
@@ -280,9 +280,9 @@ fn a_backup_and_doctor_tell_what_is_wrong_with_the_file_of_the_end() {
         }
     };
     fs::write(data.join("log-end"), "").expect("there is room");
-    assert_told("log-end is damaged");
+    assert_reported("log-end is damaged");
     fs::remove_file(data.join("log-end")).expect("it is there");
-    assert_told("log-end is missing");
+    assert_reported("log-end is missing");
 }
 
 #[test]

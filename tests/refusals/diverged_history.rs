@@ -85,10 +85,10 @@ fn restore_all_but_one(before: usize, after: usize) {
     members.start_all();
     members.leader(PATIENCE);
     stop_all(&mut members);
-    let kept = |member: usize| members.path().join(format!("kept-{member}"));
-    let kept: Vec<_> = (1..=SERVERS).map(kept).collect();
-    for (member, kept) in (1..).zip(&kept) {
-        copy(&members.data(member), kept);
+    let backup = |member: usize| members.path().join(format!("kept-{member}"));
+    let backup: Vec<_> = (1..=SERVERS).map(backup).collect();
+    for (member, backup) in (1..).zip(&backup) {
+        copy(&members.data(member), backup);
     }
     members.start_all();
     for _ in 0..before {
@@ -98,8 +98,8 @@ fn restore_all_but_one(before: usize, after: usize) {
     stop_all(&mut members);
     let forgotten = members.path().join("forgotten");
     copy(&members.data(3), &forgotten);
-    for (member, kept) in (1..).zip(&kept) {
-        replace_dir(kept, &members.data(member));
+    for (member, backup) in (1..).zip(&backup) {
+        replace_dir(backup, &members.data(member));
     }
     members.start_all();
     for _ in 0..after {

@@ -37,11 +37,11 @@ impl Caller {
     fn take(&mut self, life: Lifetime) -> ServerMessage {
         self.asked += 1;
         let name = format!("{:01000}", self.asked);
-        let ask = acquire(&name, Mode::Exclusive, life, Duration::ZERO, "");
+        let request = acquire(&name, Mode::Exclusive, life, Duration::ZERO, "");
         let id = RequestId::new(u128::from(self.asked));
         let answered = self
             .native
-            .request(id, &RetryIdentity::None, &ask, PATIENCE);
+            .request(id, &RetryIdentity::None, &request, PATIENCE);
         let message = answered.expect("the server answers").message;
         if let ServerMessage::Decided {
             answer: Answer::Granted(grant),
@@ -135,12 +135,12 @@ fn a_full_server_waits_for_room() {
             proof: proof(&leased, its),
             ttl_ms: None,
         };
-        let patience = Duration::from_millis(700);
+        let timeout = Duration::from_millis(700);
         for id in 100_000.. {
             let id = RequestId::new(id);
             let answered = caller
                 .native
-                .request(id, &RetryIdentity::None, &renew, patience);
+                .request(id, &RetryIdentity::None, &renew, timeout);
             match answered.map(|answered| answered.message) {
                 // A request that waits for room gets no answer.
                 Err(_) => break,

@@ -16,14 +16,14 @@ fn closed_after(address: SocketAddr, bytes: &[u8]) -> Vec<u8> {
     let timeout = stream.set_read_timeout(Some(PATIENCE));
     timeout.expect("a timeout can be set");
     stream.write_all(bytes).expect("the server reads");
-    let mut said = Vec::new();
-    match stream.read_to_end(&mut said) {
+    let mut received = Vec::new();
+    match stream.read_to_end(&mut received) {
         Ok(_) => {}
         // The server did not read all bytes.
         Err(error) if error.kind() == std::io::ErrorKind::ConnectionReset => {}
         Err(error) => panic!("the server does not close the connection: {error}"),
     }
-    said
+    received
 }
 
 /// Random bytes, the same in each run.
@@ -57,11 +57,11 @@ fn garbage_ends_a_connection_and_nothing_else() {
         let members = &service.members;
         closed_after(members.peer(1), &garbage());
         // The first bytes of a command stream that is invalid, whatever follows.
-        let said = closed_after(members.client(1), &[&[0xbf; 64][..], &garbage()].concat());
-        assert!(!said.is_empty(), "it says what is wrong");
-        let said = closed_after(members.http(1), &garbage());
-        let said = String::from_utf8_lossy(&said).into_owned();
-        assert!(said.is_empty() || said.contains("400"), "{said}");
+        let received = closed_after(members.client(1), &[&[0xbf; 64][..], &garbage()].concat());
+        assert!(!received.is_empty(), "it says what is wrong");
+        let received = closed_after(members.http(1), &garbage());
+        let received = String::from_utf8_lossy(&received).into_owned();
+        assert!(received.is_empty() || received.contains("400"), "{received}");
     });
 }
 
@@ -74,8 +74,8 @@ fn a_declared_length_of_4_gib_is_refused_before_it_is_believed() {
         let bytes = [&number[..], &u32::MAX.to_be_bytes(), &[0; 64]].concat();
         native.send_raw(&bytes).expect("the server reads");
         let until = Instant::now() + PATIENCE;
-        let heard = native.receive(until).expect("the server answers");
-        let text = refusal_text(&heard.message, codes::TOO_LONG);
+        let received = native.receive(until).expect("the server answers");
+        let text = refusal_text(&received.message, codes::TOO_LONG);
         assert!(text.contains("4294967295"), "{text}");
         let over = native.receive(until).expect_err("the connection is closed");
         assert_ne!(over.kind(), std::io::ErrorKind::TimedOut, "{over}");
@@ -112,14 +112,14 @@ fn an_unknown_command_is_refused_and_the_next_one_served() {
             .send_raw(&0x7abc_u16.to_be_bytes())
             .expect("it reads");
         let until = Instant::now() + PATIENCE;
-        let heard = native.receive(until).expect("the server answers");
-        let text = refusal_text(&heard.message, codes::INVALID_COMMAND);
+        let received = native.receive(until).expect("the server answers");
+        let text = refusal_text(&received.message, codes::INVALID_COMMAND);
         assert!(text.contains("0x7abc"), "{text}");
         native
             .send_raw(&opcodes::PING.to_be_bytes())
             .expect("it reads");
-        let heard = native.receive(until).expect("the server answers");
-        assert_eq!(heard.message, ServerMessage::Pong);
+        let received = native.receive(until).expect("the server answers");
+        assert_eq!(received.message, ServerMessage::Pong);
 
         let mut http = Http::connect(service.members.http(1), PATIENCE).expect("it listens");
         for (method, target, status) in [
@@ -142,7 +142,7 @@ fn half_a_request_does_nothing() {
         // The name of a lock, and half of the command that takes it.
         let mut native = service.native();
         let id = RequestId::new(1);
-        let ask = tenure_tests::native::acquire(
+        let request = tenure_tests::native::acquire(
             "half",
             tenure_core::protocol::command::Mode::Exclusive,
             tenure_core::protocol::command::Lifetime::Static,
@@ -151,7 +151,7 @@ fn half_a_request_does_nothing() {
         );
         let mut whole = bytes::BytesMut::new();
         let client = tenure_core::protocol::command::RetryIdentity::None;
-        tenure_core::wire::client::ClientConnection::default().write_request(id, &client, &ask, &mut whole);
+        tenure_core::wire::client::ClientConnection::default().write_request(id, &client, &request, &mut whole);
         native.send_raw(&whole[..whole.len() - 1]).expect("it reads");
         native.finish().expect("the connection stands");
         let over = native.receive(Instant::now() + PATIENCE);

@@ -60,9 +60,9 @@ fn a_name_of_2_kib_is_refused() {
         bytes.extend_from_slice(name.as_bytes());
         bytes.extend_from_slice(&opcodes::SET_LOCK.to_be_bytes());
         native.send_raw(&bytes).expect("the server reads");
-        let heard = native.receive(Instant::now() + PATIENCE);
-        let heard = heard.expect("the server answers");
-        let text = refusal_text(&heard.message, codes::TOO_LONG);
+        let received = native.receive(Instant::now() + PATIENCE);
+        let received = received.expect("the server answers");
+        let text = refusal_text(&received.message, codes::TOO_LONG);
         assert!(text.contains("2048") && text.contains("1024"), "{text}");
 
         let (status, output) = crate::common::run_to_exit(&mut acquire(service, &[&name]));

@@ -95,9 +95,9 @@ fn a_server_that_lost_its_data_does_not_come_back_under_its_number() {
     let (code, output) = members.wait_for_exit(2);
     assert_eq!(code, Some(70), "{output}");
     let last = output.lines().last().unwrap_or_default();
-    let says = |word| assert!(last.contains(word), "{output}");
-    says("server 2 is known with data directory");
-    says("tenure member replace 2");
+    let assert_logged = |word| assert!(last.contains(word), "{output}");
+    assert_logged("server 2 is known with data directory");
+    assert_logged("tenure member replace 2");
     members.leader(PATIENCE);
 }
 

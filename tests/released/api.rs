@@ -78,9 +78,9 @@ fn all_of_the_interface_is_there() {
     let mut broken: Vec<_> = releases
         .flat_map(|release| compare(&document(release), &new))
         .collect();
-    broken.retain(|what| {
-        let is_count = what.ends_with("Items is another one");
-        !is_count || !LISTS.iter().any(|list| what.starts_with(list))
+    broken.retain(|problem| {
+        let is_count = problem.ends_with("Items is another one");
+        !is_count || !LISTS.iter().any(|list| problem.starts_with(list))
     });
     assert!(broken.is_empty(), "{}", broken.join("\n"));
 }
@@ -104,16 +104,16 @@ fn what_breaks_a_client_is_found() {
         (format!("{grant}/properties/fence"), "type", json!("string")),
         (grant.to_owned(), "required", json!(["lock"])),
     ];
-    for (place, name, value) in changes {
+    for (pointer, name, value) in changes {
         let mut new = old.clone();
-        let changed = new.pointer_mut(&place).and_then(Value::as_object_mut);
-        let changed = changed.unwrap_or_else(|| panic!("{place} is there"));
+        let changed = new.pointer_mut(&pointer).and_then(Value::as_object_mut);
+        let changed = changed.unwrap_or_else(|| panic!("{pointer} is there"));
         let before = changed.remove(name);
         assert_ne!(before.as_ref(), Some(&value));
         if !value.is_null() {
             changed.insert(name.to_owned(), value);
         }
-        assert_ne!(compare(&old, &new), Vec::<String>::new(), "{place}/{name}");
+        assert_ne!(compare(&old, &new), Vec::<String>::new(), "{pointer}/{name}");
     }
 }
 
@@ -130,10 +130,10 @@ fn compare(old: &Value, new: &Value) -> Vec<String> {
     };
     for (path, old) in members(&old["paths"]) {
         for (method, old) in members(old) {
-            let place = format!("{method} {path}");
+            let location = format!("{method} {path}");
             match new["paths"][path].get(method) {
-                Some(new) => compared.operation(&place, old, new),
-                None => compared.broken.push(format!("{place} is gone")),
+                Some(new) => compared.operation(&location, old, new),
+                None => compared.broken.push(format!("{location} is gone")),
             }
         }
     }
@@ -141,56 +141,56 @@ fn compare(old: &Value, new: &Value) -> Vec<String> {
 }
 
 impl Comparison<'_> {
-    fn require(&mut self, holds: bool, place: &str, what: &str) {
+    fn require(&mut self, holds: bool, location: &str, problem: &str) {
         if !holds {
-            self.broken.push(format!("{place}: {what}"));
+            self.broken.push(format!("{location}: {problem}"));
         }
     }
 
-    fn operation(&mut self, place: &str, old: &Value, new: &Value) {
+    fn operation(&mut self, location: &str, old: &Value, new: &Value) {
         let id = |parameter: &Value| (parameter["in"].clone(), parameter["name"].clone());
         for old in list(&old["parameters"]) {
-            let place = format!("{place} {}", old["name"]);
+            let location = format!("{location} {}", old["name"]);
             match list(&new["parameters"])
                 .iter()
                 .find(|new| id(new) == id(old))
             {
-                Some(new) => self.schema(&place, &old["schema"], &new["schema"], Direction::Asked),
-                None => self.require(false, &place, "is gone"),
+                Some(new) => self.schema(&location, &old["schema"], &new["schema"], Direction::Asked),
+                None => self.require(false, &location, "is gone"),
             }
         }
-        let is_asked_for = |operation: &Value, wanted: &Value| {
+        let is_required = |operation: &Value, candidate: &Value| {
             let mut parameters = list(&operation["parameters"]).iter();
-            parameters.any(|one| id(one) == id(wanted) && one["required"] == true)
+            parameters.any(|one| id(one) == id(candidate) && one["required"] == true)
         };
         for new in list(&new["parameters"]) {
-            let holds = new["required"] != true || is_asked_for(old, new);
-            self.require(holds, place, &format!("{} must be said", new["name"]));
+            let holds = new["required"] != true || is_required(old, new);
+            self.require(holds, location, &format!("{} must be said", new["name"]));
         }
-        let (asked, asks) = (&old["requestBody"], &new["requestBody"]);
-        let holds = asks["required"] != true || asked["required"] == true;
-        self.require(holds, place, "a body must be there");
-        self.content(place, asked, asks, Direction::Asked);
+        let (old_body, new_body) = (&old["requestBody"], &new["requestBody"]);
+        let holds = new_body["required"] != true || old_body["required"] == true;
+        self.require(holds, location, "a body must be there");
+        self.content(location, old_body, new_body, Direction::Asked);
         for (status, old) in members(&old["responses"]) {
-            let place = format!("{place} {status}");
+            let location = format!("{location} {status}");
             match new["responses"].get(status) {
-                Some(new) => self.content(&place, old, new, Direction::Answered),
-                None => self.require(false, &place, "is gone"),
+                Some(new) => self.content(&location, old, new, Direction::Answered),
+                None => self.require(false, &location, "is gone"),
             }
         }
     }
 
-    fn content(&mut self, place: &str, old: &Value, new: &Value, way: Direction) {
+    fn content(&mut self, location: &str, old: &Value, new: &Value, way: Direction) {
         for (form, old) in members(&old["content"]) {
-            let place = format!("{place} {form}");
+            let location = format!("{location} {form}");
             match new["content"].get(form) {
-                Some(new) => self.schema(&place, &old["schema"], &new["schema"], way),
-                None => self.require(false, &place, "is gone"),
+                Some(new) => self.schema(&location, &old["schema"], &new["schema"], way),
+                None => self.require(false, &location, "is gone"),
             }
         }
     }
 
-    fn schema(&mut self, place: &str, old: &Value, new: &Value, way: Direction) {
+    fn schema(&mut self, location: &str, old: &Value, new: &Value, way: Direction) {
         let name = |schema: &Value| schema["$ref"].as_str().unwrap_or_default().to_owned();
         let names = (name(old), name(new), way == Direction::Asked);
         let (old, new) = (resolved(self.old, old), resolved(self.new, new));
@@ -205,36 +205,36 @@ impl Comparison<'_> {
         };
         for bound in BOUNDS {
             let holds = is_wider(bound, wide.get(bound), narrow.get(bound));
-            self.require(holds, place, &format!("its {bound} is another one"));
+            self.require(holds, location, &format!("its {bound} is another one"));
         }
         let types = |schema: &Value| one_or_more(&schema["type"]);
         let is_within = !types(narrow).is_empty() && types(narrow).is_subset(&types(wide));
         let holds = is_within || types(wide).is_empty();
-        self.require(holds, place, "its type is another one");
+        self.require(holds, location, "its type is another one");
         let needs = |schema: &Value| one_or_more(&schema["required"]);
         let holds = needs(wide).is_subset(&needs(narrow));
-        self.require(holds, place, "what is always there is different");
+        self.require(holds, location, "what is always there is different");
         // Every released word must stay, so that clients can still send it. New words may be added.
         let words = |schema: &Value| one_or_more(&schema["enum"]);
         let holds = words(old).is_subset(&words(new)) || words(new).is_empty();
-        self.require(holds, place, "one of its words is gone");
+        self.require(holds, location, "one of its words is gone");
         for (name, old) in members(&old["properties"]) {
-            let place = format!("{place}.{name}");
+            let location = format!("{location}.{name}");
             match new["properties"].get(name) {
-                Some(new) => self.schema(&place, old, new, way),
-                None => self.require(false, &place, "is gone"),
+                Some(new) => self.schema(&location, old, new, way),
+                None => self.require(false, &location, "is gone"),
             }
         }
         for inner in ["items", "additionalProperties"] {
             if old[inner].is_object() {
-                self.schema(&format!("{place}.{inner}"), &old[inner], &new[inner], way);
+                self.schema(&format!("{location}.{inner}"), &old[inner], &new[inner], way);
             }
         }
-        self.choices(place, old, new, way);
+        self.choices(location, old, new, way);
     }
 
     /// Checks that each alternative of the old schema is also in the new one.
-    fn choices(&mut self, place: &str, old: &Value, new: &Value, way: Direction) {
+    fn choices(&mut self, location: &str, old: &Value, new: &Value, way: Direction) {
         for word in ["anyOf", "oneOf"] {
             for (index, old) in list(&old[word]).iter().enumerate() {
                 let is_like = |new: &&Value| {
@@ -244,11 +244,11 @@ impl Comparison<'_> {
                         known: self.known.clone(),
                         broken: Vec::new(),
                     };
-                    compared.schema(place, old, new, way);
+                    compared.schema(location, old, new, way);
                     compared.broken.is_empty()
                 };
                 let holds = list(&new[word]).iter().any(|new| is_like(&new));
-                self.require(holds, place, &format!("{word} {index} is gone"));
+                self.require(holds, location, &format!("{word} {index} is gone"));
             }
         }
     }
@@ -256,12 +256,12 @@ impl Comparison<'_> {
 
 /// The schema behind a `$ref`, or the schema itself.
 fn resolved<'a>(document: &'a Value, schema: &'a Value) -> &'a Value {
-    let place = schema["$ref"]
+    let pointer = schema["$ref"]
         .as_str()
-        .and_then(|place| place.strip_prefix('#'));
-    place.map_or(schema, |place| {
-        let found = document.pointer(place);
-        found.unwrap_or_else(|| panic!("there is no {place}"))
+        .and_then(|pointer| pointer.strip_prefix('#'));
+    pointer.map_or(schema, |pointer| {
+        let found = document.pointer(pointer);
+        found.unwrap_or_else(|| panic!("there is no {pointer}"))
     })
 }
 
@@ -277,6 +277,6 @@ fn one_or_more(value: &Value) -> BTreeSet<String> {
     let all = value
         .as_array()
         .map_or(std::slice::from_ref(value), Vec::as_slice);
-    let said = all.iter().filter(|value| !value.is_null());
-    said.map(Value::to_string).collect()
+    let present = all.iter().filter(|value| !value.is_null());
+    present.map(Value::to_string).collect()
 }

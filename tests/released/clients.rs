@@ -23,13 +23,13 @@ pub(crate) fn retry(store: &Store, server: &Server) {
         "left once",
     ];
     for name in names {
-        let told = store.recorded_exchange(name);
-        let new = server.replay(told);
-        assert_eq!(told["status"], new.status, "{name}: {new:?}");
-        let mut old = told["answer"].clone();
+        let recorded = store.recorded_exchange(name);
+        let new = server.replay(recorded);
+        assert_eq!(recorded["status"], new.status, "{name}: {new:?}");
+        let mut old = recorded["answer"].clone();
         // Claims with a higher priority may have been queued before it.
-        let place = old.as_object_mut().and_then(|old| old.remove("position"));
-        assert_eq!(place.is_some(), new.status == 202, "{name}");
+        let position = old.as_object_mut().and_then(|old| old.remove("position"));
+        assert_eq!(position.is_some(), new.status == 202, "{name}");
         assert_includes(name, &old, &new.json());
     }
 }
@@ -68,17 +68,17 @@ pub(crate) fn check_credentials(store: &Store, server: &Server) {
     let back = "/v1/locks/leader:write?value=10.0.0.7:9000";
     assert_eq!(with("leader", "POST", back).status, 200);
 
-    let ask = |target: &str| server.request("POST", target, &[]);
+    let post = |target: &str| server.request("POST", target, &[]);
     let fence = word("gated", "fence");
-    let passed = ask(&format!("/v1/locks/disk:gate?fence={fence}"));
+    let passed = post(&format!("/v1/locks/disk:gate?fence={fence}"));
     assert_answer(200, &json!({}), &passed);
     let early = word("leased", "fence");
-    let behind = ask(&format!("/v1/locks/disk:gate?fence={early}"));
+    let behind = post(&format!("/v1/locks/disk:gate?fence={early}"));
     assert_answer(412, &json!({"code": "fence-behind"}), &behind);
-    assert_answer(409, &json!({"code": "tainted"}), &ask("/v1/locks/gpu/2"));
-    let closed = ask("/v1/zones/closing/locks/another");
+    assert_answer(409, &json!({"code": "tainted"}), &post("/v1/locks/gpu/2"));
+    let closed = post("/v1/zones/closing/locks/another");
     assert_answer(409, &json!({"code": "zone-closed"}), &closed);
-    let full = ask("/v1/zones/shop/sessions");
+    let full = post("/v1/zones/shop/sessions");
     assert_answer(429, &json!({"code": "quota"}), &full);
     sessions(store, server);
 }
@@ -94,16 +94,16 @@ fn sessions(store: &Store, server: &Server) {
         server.request(method, &target, &[("Lock-Session", &secret)])
     };
     for name in ["session", "threads"] {
-        let kept = with(name, "POST", ":keepalive");
-        assert_answer(200, &json!({"ttl_ms": 86_400_000}), &kept);
+        let renewed = with(name, "POST", ":keepalive");
+        assert_answer(200, &json!({"ttl_ms": 86_400_000}), &renewed);
     }
     let has = with("session", "GET", "").json();
     assert_eq!(has["next_seq"], 7, "{has}");
     let tokens = has["grants"].as_array().expect("they are listed").iter();
     let tokens: Vec<&Value> = tokens.map(|grant| &grant["token"]).collect();
-    let told =
+    let recorded =
         ["in session", "entered"].map(|name| &store.recorded_exchange(name)["answer"]["token"]);
-    assert_eq!(tokens, told);
+    assert_eq!(tokens, recorded);
     let fence = store.recorded_exchange("taken")["answer"]["fence"].clone();
     let taken = with("to be taken from", "POST", ":keepalive").json();
     assert_eq!(taken["taken"][0]["fence"], fence, "{taken}");
@@ -155,7 +155,7 @@ pub(crate) fn check_queue_order(store: &Store, server: &Server) {
 }
 
 #[track_caller]
-fn assert_answer(status: u16, wanted: &Value, answer: &Response) {
+fn assert_answer(status: u16, expected: &Value, answer: &Response) {
     assert_eq!(answer.status, status, "{answer:?}");
-    assert_includes("answer", wanted, &answer.json());
+    assert_includes("answer", expected, &answer.json());
 }

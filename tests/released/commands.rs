@@ -45,10 +45,10 @@ fn the_environment_says_what_it_said() {
     members.start_with(1, &mut serve);
     members.leader(PATIENCE);
     let is_json = |line: &str| serde_json::from_str::<Value>(line).ok();
-    let said = members
+    let entry = members
         .process(1)
         .wait_for_line(PATIENCE, "a line of JSON", is_json);
-    assert_eq!(said["level"], "info", "{said}");
+    assert_eq!(entry["level"], "info", "{entry}");
 
     let zone = Command::new(tenure())
         .args(["zone", "shop", "locks=7", "--endpoints"])
@@ -63,9 +63,9 @@ fn the_environment_says_what_it_said() {
     };
     let taken = with_zone(&["acquire", "till"], "");
     let token = String::from_utf8(taken.stdout).expect("it is text");
-    let shown = with_zone(&["show", "till", "-o", "json"], "");
-    let shown = String::from_utf8(shown.stdout).expect("it is text");
-    assert!(shown.contains("\"fence\""), "{shown}");
+    let view = with_zone(&["show", "till", "-o", "json"], "");
+    let view = String::from_utf8(view.stdout).expect("it is text");
+    assert!(view.contains("\"fence\""), "{view}");
     let released = with_zone(&["release", "till"], token.trim());
     assert!(released.status.success(), "{released:?}");
 }
@@ -94,10 +94,10 @@ fn a_file_of_one_that_joins_is_understood() {
 fn is_config_accepted(file: &Path) -> bool {
     let mut doctor = Command::new(tenure());
     doctor.args(["doctor", "-o", "json", "--config"]).arg(file);
-    let said = run(&mut doctor).stdout;
-    let said: Value = serde_json::from_slice(&said).expect("it is JSON");
-    let first = &said["checks"][0];
-    assert_eq!(first["group"], "file", "{said}");
+    let report = run(&mut doctor).stdout;
+    let report: Value = serde_json::from_slice(&report).expect("it is JSON");
+    let first = &report["checks"][0];
+    assert_eq!(first["group"], "file", "{report}");
     first["state"] == "ok"
 }
 

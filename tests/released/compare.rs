@@ -15,33 +15,33 @@ const REWORDED: [(&str, &str); 1] = [(
 )];
 
 /// Asserts that everything in `old` is also in `new`, with the same meaning.
-pub(crate) fn assert_includes(place: &str, old: &Value, new: &Value) {
+pub(crate) fn assert_includes(location: &str, old: &Value, new: &Value) {
     match (old, new) {
         (Value::Object(old), Value::Object(new)) => {
             for (name, old) in old {
-                let place = format!("{place}.{name}");
+                let location = format!("{location}.{name}");
                 let Some(new) = new.get(name) else {
-                    panic!("{place} is gone: it was {old}");
+                    panic!("{location} is gone: it was {old}");
                 };
-                if !is_moved_by_time(&place, name, old, new) {
-                    assert_includes(&place, old, new);
+                if !is_moved_by_time(&location, name, old, new) {
+                    assert_includes(&location, old, new);
                 }
             }
         }
         (Value::Array(old), Value::Array(new)) => {
-            assert_eq!(old.len(), new.len(), "{place}: {}", json!([old, new]));
+            assert_eq!(old.len(), new.len(), "{location}: {}", json!([old, new]));
             for (index, (old, new)) in old.iter().zip(new).enumerate() {
-                assert_includes(&format!("{place}[{index}]"), old, new);
+                assert_includes(&format!("{location}[{index}]"), old, new);
             }
         }
         (Value::String(old), Value::String(new)) if REWORDED.contains(&(old, new)) => {}
-        _ => assert_eq!(old, new, "{place}"),
+        _ => assert_eq!(old, new, "{location}"),
     }
 }
 
 /// Whether this is a time that grows or runs out. If it is, asserts that it changed by no more than
 /// the time that may have passed.
-fn is_moved_by_time(place: &str, name: &str, old: &Value, new: &Value) -> bool {
+fn is_moved_by_time(location: &str, name: &str, old: &Value, new: &Value) -> bool {
     let (Some(old), Some(new)) = (old.as_f64(), new.as_f64()) else {
         return false;
     };
@@ -52,7 +52,7 @@ fn is_moved_by_time(place: &str, name: &str, old: &Value, new: &Value) -> bool {
     };
     assert!(
         (-FORGOTTEN_MS..LATER_MS).contains(&passed),
-        "{place} was {old}, and is {new}"
+        "{location} was {old}, and is {new}"
     );
     true
 }

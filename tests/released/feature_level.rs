@@ -56,8 +56,8 @@ fn limits_and_queues_wait_for_the_last_server_and_stay_out_of_released_lists() {
         }
     }
     for line in ["ls", "ls --selector _limit=any", "ls --reserved -o json"] {
-        let asked = run_ok(new, server, line);
-        assert!(asked.contains("{_limit="), "{line}: {asked}");
+        let stdout = run_ok(new, server, line);
+        assert!(stdout.contains("{_limit="), "{line}: {stdout}");
     }
 }
 

@@ -40,11 +40,11 @@ impl Store {
             .arg(folder.path())
             .status();
         assert!(unpacked.expect("tar runs").success(), "{name} is unpacked");
-        let told = release.text(&format!("{name}.json"));
-        let told = serde_json::from_str(&told).expect("it is JSON");
+        let recording = release.text(&format!("{name}.json"));
+        let recording = serde_json::from_str(&recording).expect("it is JSON");
         Self {
             folder,
-            told,
+            told: recording,
             opened: Instant::now(),
         }
     }
@@ -82,9 +82,9 @@ impl Store {
 
     /// A request from that time with its answer, by its name in `make.py`.
     pub(crate) fn recorded_exchange(&self, name: &str) -> &Value {
-        let told = &self.told["told"][name];
-        assert!(told.is_object(), "nothing is called `{name}`");
-        told
+        let exchange = &self.told["told"][name];
+        assert!(exchange.is_object(), "nothing is called `{name}`");
+        exchange
     }
 
     /// A field of the answer to such a request.
@@ -110,8 +110,8 @@ impl Store {
 
     /// The highest fence in any answer.
     pub(crate) fn highest_fence(&self) -> u64 {
-        let told = self.told["told"].as_object().expect("they are listed");
-        let fences = told.values().map(|told| told["answer"]["fence"].as_u64());
+        let recorded = self.told["told"].as_object().expect("they are listed");
+        let fences = recorded.values().map(|recorded| recorded["answer"]["fence"].as_u64());
         fences.max().flatten().expect("there are locks")
     }
 }
@@ -198,9 +198,9 @@ impl Server {
     }
 
     /// Repeats an earlier request word for word.
-    pub(crate) fn replay(&self, told: &Value) -> Response {
-        let word = |name: &str| told[name].as_str().expect("a request is words");
-        let headers = told["headers"].as_object().expect("they are listed");
+    pub(crate) fn replay(&self, exchange: &Value) -> Response {
+        let word = |name: &str| exchange[name].as_str().expect("a request is words");
+        let headers = exchange["headers"].as_object().expect("they are listed");
         let headers = headers.iter().filter_map(|(name, value)| {
             let value = value.as_str()?;
             Some((name.as_str(), value))
@@ -230,8 +230,8 @@ impl Server {
         body: &str,
     ) -> Response {
         let mut http = Http::connect(self.address, PATIENCE).expect("it listens");
-        let said = http.send_request(method, target, headers, body);
-        let heard = said.and_then(|()| http.receive(Instant::now() + PATIENCE));
-        heard.unwrap_or_else(|error| panic!("{method} {target}: {error}"))
+        let sent = http.send_request(method, target, headers, body);
+        let received = sent.and_then(|()| http.receive(Instant::now() + PATIENCE));
+        received.unwrap_or_else(|error| panic!("{method} {target}: {error}"))
     }
 }

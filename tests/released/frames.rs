@@ -35,17 +35,17 @@ fn replay(frames: &str) {
     members.start_all();
     for line in frames.lines() {
         let words: Vec<&str> = line.split(' ').collect();
-        let [name, said, heard] = words[..] else {
+        let [name, sent, expected] = words[..] else {
             panic!("three words: {line}");
         };
         if name == "take" {
             await_item(members.http(1));
         }
-        let heard = commands(&bytes_of(heard));
-        let now = exchange(members.client(1), name, &bytes_of(said), &heard);
+        let expected = commands(&bytes_of(expected));
+        let now = exchange(members.client(1), name, &bytes_of(sent), &expected);
         // Clients ignore additional commands that they do not know. A list may have more or fewer
         // rows.
-        for command in &heard {
+        for command in &expected {
             let is_there = now.contains(command) || command.number == WHAT;
             assert!(is_there, "{name}: {command:x?} is gone: {now:x?}");
         }
@@ -71,18 +71,18 @@ fn a_server_of_a_release_is_heard_and_hears() {
         let (name, bytes) = line.split_once(' ').expect("a name and bytes");
         let bytes = Bytes::from(bytes_of(bytes));
         let frame = peer::parse(&bytes).unwrap_or_else(|error| panic!("{name}: {error}"));
-        let said = peer::encode(&frame.header, &frame.body).to_bytes();
-        assert_eq!(said, bytes, "{name} is said otherwise");
+        let encoded = peer::encode(&frame.header, &frame.body).to_bytes();
+        assert_eq!(encoded, bytes, "{name} is said otherwise");
     }
 }
 
 /// Sends a request on its own connection, and reads as many commands as the released answer had.
-fn exchange(server: SocketAddr, name: &str, said: &[u8], heard: &[Command]) -> Vec<Command> {
+fn exchange(server: SocketAddr, name: &str, sent: &[u8], expected: &[Command]) -> Vec<Command> {
     let mut stream = TcpStream::connect(server).expect("it listens");
-    stream.write_all(said).expect("it listens");
-    let patience = stream.set_read_timeout(Some(PATIENCE));
-    patience.expect("the time is not zero");
-    let last = heard.last().expect("it was answered").number;
+    stream.write_all(sent).expect("it listens");
+    let timeout_set = stream.set_read_timeout(Some(PATIENCE));
+    timeout_set.expect("the time is not zero");
+    let last = expected.last().expect("it was answered").number;
     let (mut bytes, mut piece) = (Vec::new(), [0; 4096]);
     loop {
         let now = commands(&bytes);
@@ -91,7 +91,7 @@ fn exchange(server: SocketAddr, name: &str, said: &[u8], heard: &[Command]) -> V
         }
         match stream.read(&mut piece) {
             Ok(len) if len > 0 => bytes.extend_from_slice(&piece[..len]),
-            ended => panic!("{name}: {ended:?} after {now:x?} instead of {heard:x?}"),
+            ended => panic!("{name}: {ended:?} after {now:x?} instead of {expected:x?}"),
         }
     }
 }

@@ -27,11 +27,11 @@ fn assert_refused(
     members: &mut Members,
     member: usize,
     release: Release,
-    (code, why): (i32, &str),
+    (code, reason): (i32, &str),
 ) {
     start(members, member, &release.program());
     let (ended, output) = members.wait_for_exit(member);
-    assert!(output.contains(why), "{release:?}: {output}");
+    assert!(output.contains(reason), "{release:?}: {output}");
     assert_eq!(ended, Some(code), "{release:?}: {output}");
 }
 

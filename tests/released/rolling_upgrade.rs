@@ -39,8 +39,8 @@ fn upgrade_from(released: &Path) {
     let others = (1..=SERVERS).filter(|member| *member != leader);
     for member in others.chain([leader]) {
         members.signal(member, Signal::TERM);
-        let (code, said) = members.wait_for_exit(member);
-        assert_eq!(code, Some(0), "{said}");
+        let (code, output) = members.wait_for_exit(member);
+        assert_eq!(code, Some(0), "{output}");
         members.start(member);
         wait_until_ready(&members, member);
         if member == leader {
@@ -84,7 +84,7 @@ fn exercise_features(members: &mut Members, released: &Path) {
         wait_until_ready(members, member);
         program::run(members.client(member));
         let one = members.client(member).to_string();
-        let ask = |words: &[&str]| {
+        let command = |words: &[&str]| {
             let output = Command::new(released)
                 .args(words)
                 .args(["--endpoints", &one])
@@ -93,10 +93,10 @@ fn exercise_features(members: &mut Members, released: &Path) {
             assert!(output.status.success(), "{words:?} at {member}: {output:?}");
             String::from_utf8(output.stdout).expect("it is text")
         };
-        let token = ask(&["acquire", "old", "--ttl", "1m", "--value", "here"]);
-        ask(&["renew", "old", "--token", token.trim()]);
-        assert!(ask(&["show", "old"]).contains("here"));
-        ask(&["release", "old", "--token", token.trim()]);
+        let token = command(&["acquire", "old", "--ttl", "1m", "--value", "here"]);
+        command(&["renew", "old", "--token", token.trim()]);
+        assert!(command(&["show", "old"]).contains("here"));
+        command(&["release", "old", "--token", token.trim()]);
         // The exit code is 1 while the versions differ.
         let mut doctor = Command::new(released);
         let doctor = doctor.args(["doctor", "--endpoints", &one]).output();
@@ -138,10 +138,10 @@ fn spawn_old_holder(members: &Members, released: &Path) -> Process {
 pub(crate) fn fence(members: &Members, lock: &str) -> u64 {
     let target = format!("/v1/locks/{lock}");
     let http = Http::connect(members.http(1), PATIENCE);
-    let shown = http.and_then(|mut http| http.request("GET", &target, &[], PATIENCE));
-    let shown = shown.expect("it answers").json();
-    let fence = shown["holders"][0]["fence"].as_u64();
-    fence.unwrap_or_else(|| panic!("{lock} is held: {shown}"))
+    let view = http.and_then(|mut http| http.request("GET", &target, &[], PATIENCE));
+    let view = view.expect("it answers").json();
+    let fence = view["holders"][0]["fence"].as_u64();
+    fence.unwrap_or_else(|| panic!("{lock} is held: {view}"))
 }
 
 /// A client of this version that holds one lock, and takes another one again and again.
@@ -164,7 +164,7 @@ impl CyclingClient {
                 .ttl(Duration::from_secs(10))
                 .acquire()
                 .await;
-            let kept = lock.expect("it is free");
+            let held = lock.expect("it is free");
             let (mut turns, mut last) = (0, Fence::default());
             while !end.load(Ordering::Relaxed) {
                 let guard = client.lock("turns").acquire().await.expect("it is free");
@@ -174,9 +174,9 @@ impl CyclingClient {
                 turns += 1;
             }
             assert!(
-                !matches!(kept.news(), GrantEvent::Lost(_)),
+                !matches!(held.news(), GrantEvent::Lost(_)),
                 "{:?}",
-                kept.news()
+                held.news()
             );
             turns
         };

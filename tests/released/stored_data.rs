@@ -116,8 +116,8 @@ fn assert_views_unchanged(store: &Store, server: &Server) {
             server.printed(target)
         };
         let age = store.age();
-        for looked in [&mut old, &mut new] {
-            remove_expirable(looked, |least| age > least);
+        for view in [&mut old, &mut new] {
+            remove_expirable(view, |least| age > least);
         }
         assert_includes(target, &old, &new);
     }
@@ -131,14 +131,14 @@ fn locks(server: &Server) -> Value {
 }
 
 /// Removes the locks that may be free by now from a list, and from the configuration their count.
-fn remove_expirable(looked: &mut Value, may_be_free: impl Fn(Duration) -> bool) {
-    if let Some(count) = looked.pointer_mut("/zones/0/used/locks")
+fn remove_expirable(view: &mut Value, may_be_free: impl Fn(Duration) -> bool) {
+    if let Some(count) = view.pointer_mut("/zones/0/used/locks")
         && SOON_FREE.iter().any(|(_, least)| may_be_free(*least))
     {
         *count = Value::Null;
     }
-    let place = if looked.is_array() { "" } else { "/locks" };
-    let Some(Value::Array(locks)) = looked.pointer_mut(place) else {
+    let pointer = if view.is_array() { "" } else { "/locks" };
+    let Some(Value::Array(locks)) = view.pointer_mut(pointer) else {
         return;
     };
     let free = SOON_FREE.iter().filter(|(_, least)| may_be_free(*least));

@@ -124,11 +124,11 @@ async fn open<L: LockService>(files: &Files<L>, file: &str) -> TokenText {
 fn the_manual_shows_the_code() {
     let page = include_str!("../../docs/FENCING.md");
     let code = include_str!("../src/files.rs");
-    let mut shown = 0;
+    let mut excerpts = 0;
     for block in page.split("```rust\n").skip(1) {
         let block = block.split("```").next().expect("it ends");
         assert!(code.contains(block), "tests/src/files.rs has no\n{block}");
-        shown += 1;
+        excerpts += 1;
     }
-    assert!(shown >= 2, "{shown} parts of the code are shown");
+    assert!(excerpts >= 2, "{excerpts} parts of the code are shown");
 }

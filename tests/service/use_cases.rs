@@ -48,8 +48,8 @@ async fn check(world: &impl World, counters: &Counters, pairs: &[(&str, String)]
         .iter()
         .all(|(group, limit)| seen.get(group).copied().unwrap_or(0) < *limit);
     // The other checks continue meanwhile, as far as the locks allow.
-    let shown = world.locks().query(held.key()).await;
-    assert!(shown.is_ok(), "{shown:?}");
+    let view = world.locks().query(held.key()).await;
+    assert!(view.is_ok(), "{view:?}");
     yield_now().await;
     if passes {
         let mut next = seen;
@@ -166,8 +166,8 @@ pub(crate) async fn only_the_client_with_its_key_releases_a_lock(world: impl Wor
 /// readers and writers, and for semaphores.
 pub(crate) async fn four_operations_are_enough(world: impl World) {
     let locks = world.locks();
-    let room = Mode::Permits { n: 1, capacity: 2 };
-    for (mode, at_once) in [(Mode::Exclusive, 1), (Mode::Shared, 3), (room, 2)] {
+    let permits = Mode::Permits { n: 1, capacity: 2 };
+    for (mode, at_once) in [(Mode::Exclusive, 1), (Mode::Shared, 3), (permits, 2)] {
         let claim = world.claim().mode(mode).ttl(SHORT);
         let mut all = Vec::new();
         for _ in 0..at_once {

@@ -28,8 +28,8 @@ pub fn fill(address: SocketAddr, held: &str, is_so: impl Fn() -> bool) {
     while !is_so() {
         assert!(Instant::now() < until, "no snapshot was made");
         for client in &mut clients {
-            let said = client.send_request("POST", "/v1/locks", &json, &body);
-            said.expect("it listens");
+            let sent = client.send_request("POST", "/v1/locks", &json, &body);
+            sent.expect("it listens");
         }
         for client in &mut clients {
             let answer = client.receive(until).expect("it answers");

@@ -48,8 +48,8 @@ impl Http {
     /// # Errors
     ///
     /// Nothing listens at the address.
-    pub fn connect(address: SocketAddr, patience: Duration) -> io::Result<Self> {
-        let stream = TcpStream::connect_timeout(&address, patience)?;
+    pub fn connect(address: SocketAddr, timeout: Duration) -> io::Result<Self> {
+        let stream = TcpStream::connect_timeout(&address, timeout)?;
         stream.set_nodelay(true)?;
         Ok(Self {
             stream,
@@ -68,9 +68,9 @@ impl Http {
         method: &str,
         target: &str,
         headers: &[(&str, &str)],
-        patience: Duration,
+        timeout: Duration,
     ) -> io::Result<Response> {
-        let until = Instant::now() + patience;
+        let until = Instant::now() + timeout;
         self.send_request(method, target, headers, "")?;
         self.receive(until)
     }
@@ -147,13 +147,13 @@ impl Http {
         Ok(response)
     }
 
-    /// Reads a streamed answer until it contains `wanted`, and drops everything up to there.
+    /// Reads a streamed answer until it contains `pattern`, and drops everything up to there.
     ///
     /// # Errors
     ///
     /// The text did not come in time, or the connection ended.
-    pub fn receive_until(&mut self, wanted: &str, until: Instant) -> io::Result<()> {
-        while !String::from_utf8_lossy(&self.inbox).contains(wanted) {
+    pub fn receive_until(&mut self, pattern: &str, until: Instant) -> io::Result<()> {
+        while !String::from_utf8_lossy(&self.inbox).contains(pattern) {
             self.read_more(until)?;
         }
         self.inbox.clear();

@@ -36,10 +36,10 @@ fn usual_port(member: usize) -> u16 {
 /// # Panics
 ///
 /// The condition does not become true in time.
-pub fn wait_until(what: &str, is_so: impl Fn() -> bool) {
+pub fn wait_until(label: &str, is_so: impl Fn() -> bool) {
     let until = Instant::now() + PATIENCE;
     while !is_so() {
-        assert!(Instant::now() < until, "never: {what}");
+        assert!(Instant::now() < until, "never: {label}");
         std::thread::park_timeout(Duration::from_millis(5));
     }
 }
@@ -370,10 +370,10 @@ impl Members {
     }
 
     /// The state of a member, if it answers in time.
-    pub fn state(&self, member: usize, patience: Duration) -> Option<State> {
-        let mut native = Native::connect(self.client(member), patience).ok()?;
+    pub fn state(&self, member: usize, timeout: Duration) -> Option<State> {
+        let mut native = Native::connect(self.client(member), timeout).ok()?;
         let id = RequestId::new(1);
-        let answered = native.request(id, &RetryIdentity::None, &ClientRequest::Servers, patience);
+        let answered = native.request(id, &RetryIdentity::None, &ClientRequest::Servers, timeout);
         let Ok(ServerMessage::Servers {
             servers,
             applied,
@@ -396,8 +396,8 @@ impl Members {
     /// # Panics
     ///
     /// No member leads in time.
-    pub fn leader(&mut self, patience: Duration) -> usize {
-        self.leader_except(0, patience)
+    pub fn leader(&mut self, timeout: Duration) -> usize {
+        self.leader_except(0, timeout)
     }
 
     /// Like [`Members::leader`], but ignores the member `not`.
@@ -405,25 +405,25 @@ impl Members {
     /// # Panics
     ///
     /// No other member leads in time, or a server ended by itself.
-    pub fn leader_except(&mut self, not: usize, patience: Duration) -> usize {
-        let until = Instant::now() + patience;
+    pub fn leader_except(&mut self, not: usize, timeout: Duration) -> usize {
+        let until = Instant::now() + timeout;
         loop {
             for member in 1..=self.running.len() {
                 let Some(process) = self.running[member - 1].as_mut() else {
                     continue;
                 };
-                let said = process.has_exited().then(|| process.output());
-                assert!(said.is_none(), "member {member} ended: {said:?}");
-                let patience = Duration::from_millis(500);
+                let output = process.has_exited().then(|| process.output());
+                assert!(output.is_none(), "member {member} ended: {output:?}");
+                let timeout = Duration::from_millis(500);
                 if member == not {
                     continue;
                 }
-                let leader = self.state(member, patience).and_then(|state| state.leader);
+                let leader = self.state(member, timeout).and_then(|state| state.leader);
                 if leader.is_some_and(|leader| leader == NodeId::new(member as u64)) {
                     return member;
                 }
             }
-            assert!(Instant::now() < until, "no leader within {patience:?}");
+            assert!(Instant::now() < until, "no leader within {timeout:?}");
             std::thread::park_timeout(Duration::from_millis(5));
         }
     }

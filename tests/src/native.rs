@@ -36,10 +36,10 @@ impl Native {
     ///
     /// # Errors
     ///
-    /// Nothing listens at the address, or there is no hello within `patience`.
-    pub fn connect(address: SocketAddr, patience: Duration) -> io::Result<Self> {
-        let until = Instant::now() + patience;
-        let stream = TcpStream::connect_timeout(&address, patience)?;
+    /// Nothing listens at the address, or there is no hello within `timeout`.
+    pub fn connect(address: SocketAddr, timeout: Duration) -> io::Result<Self> {
+        let until = Instant::now() + timeout;
+        let stream = TcpStream::connect_timeout(&address, timeout)?;
         stream.set_nodelay(true)?;
         let mut native = Self {
             stream,
@@ -48,12 +48,12 @@ impl Native {
             cluster: ClusterId::default(),
             server: NodeId::new(0),
         };
-        let heard = native.receive(until)?;
+        let received = native.receive(until)?;
         let ServerMessage::Hello {
             cluster, server, ..
-        } = heard.message
+        } = received.message
         else {
-            return Err(io::Error::other(format!("not a first word: {heard:?}")));
+            return Err(io::Error::other(format!("not a first word: {received:?}")));
         };
         (native.cluster, native.server) = (cluster, server);
         Ok(native)
@@ -85,22 +85,22 @@ impl Native {
         &mut self,
         id: RequestId,
         client: &RetryIdentity,
-        ask: &ClientRequest,
-        patience: Duration,
+        request: &ClientRequest,
+        timeout: Duration,
     ) -> io::Result<Answers> {
-        let until = Instant::now() + patience;
-        self.send_request(id, client, ask)?;
+        let until = Instant::now() + timeout;
+        self.send_request(id, client, request)?;
         let mut queued = None;
         loop {
-            let heard = self.receive(until)?;
-            if heard.id != id {
-                return Err(io::Error::other(format!("not asked for: {heard:?}")));
+            let received = self.receive(until)?;
+            if received.id != id {
+                return Err(io::Error::other(format!("not asked for: {received:?}")));
             }
-            match heard.message {
+            match received.message {
                 ServerMessage::Decided {
                     answer: Answer::Queued { .. } | Answer::Offered { .. },
                     ..
-                } => queued = Some(heard.message),
+                } => queued = Some(received.message),
                 message => return Ok(Answers { queued, message }),
             }
         }
@@ -115,9 +115,9 @@ impl Native {
         &mut self,
         id: RequestId,
         client: &RetryIdentity,
-        ask: &ClientRequest,
+        request: &ClientRequest,
     ) -> io::Result<()> {
-        self.send_all([(id, client, ask)])
+        self.send_all([(id, client, request)])
     }
 
     /// Sends requests in one write, without waiting for the answers.
@@ -130,8 +130,8 @@ impl Native {
         requests: impl IntoIterator<Item = (RequestId, &'a RetryIdentity, &'a ClientRequest)>,
     ) -> io::Result<()> {
         let mut out = BytesMut::new();
-        for (id, client, ask) in requests {
-            self.caller.write_request(id, client, ask, &mut out);
+        for (id, client, request) in requests {
+            self.caller.write_request(id, client, request, &mut out);
         }
         self.stream.write_all(&out)
     }
@@ -140,12 +140,12 @@ impl Native {
     ///
     /// # Errors
     ///
-    /// The connection is broken, or the next message within `patience` is not that answer.
-    pub fn ping(&mut self, patience: Duration) -> io::Result<()> {
+    /// The connection is broken, or the next message within `timeout` is not that answer.
+    pub fn ping(&mut self, timeout: Duration) -> io::Result<()> {
         let mut out = BytesMut::new();
         self.caller.write_ping(RequestId::new(1), &mut out);
         self.stream.write_all(&out)?;
-        match self.receive(Instant::now() + patience)?.message {
+        match self.receive(Instant::now() + timeout)?.message {
             ServerMessage::Pong => Ok(()),
             other => Err(io::Error::other(format!("not asked for: {other:?}"))),
         }
@@ -173,14 +173,14 @@ impl Native {
     ///
     /// # Errors
     ///
-    /// The connection is broken, or there is no answer within `patience`.
-    pub fn hello(&mut self, cluster: ClusterId, patience: Duration) -> io::Result<ServerMessage> {
+    /// The connection is broken, or there is no answer within `timeout`.
+    pub fn hello(&mut self, cluster: ClusterId, timeout: Duration) -> io::Result<ServerMessage> {
         let mut out = BytesMut::new();
         self.caller
             .write_hello(RequestId::new(1), cluster, &mut out);
         self.stream.write_all(&out)?;
-        self.receive(Instant::now() + patience)
-            .map(|heard| heard.message)
+        self.receive(Instant::now() + timeout)
+            .map(|received| received.message)
     }
 
     /// Reads the next message of the server.
@@ -191,8 +191,8 @@ impl Native {
     pub fn receive(&mut self, until: Instant) -> io::Result<Response> {
         loop {
             let read = self.caller.read_response(&mut self.inbox);
-            if let Some(heard) = read.map_err(io::Error::other)? {
-                return Ok(heard);
+            if let Some(received) = read.map_err(io::Error::other)? {
+                return Ok(received);
             }
             let left = until.saturating_duration_since(Instant::now());
             if left.is_zero() {

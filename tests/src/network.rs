@@ -57,11 +57,11 @@ pub fn in_network_namespace(name: &str, body: impl FnOnce()) {
         .args(["--exact", name, "--nocapture"]);
     let mut again = Process::start(command.env(INSIDE, "yes"));
     let passed = again.wait_for_exit(TIMEOUT * 5).success();
-    let said = again.output();
-    println!("{said}");
+    let output = again.output();
+    println!("{output}");
     assert!(
-        passed && said.contains("1 passed"),
-        "in its own network: {said}"
+        passed && output.contains("1 passed"),
+        "in its own network: {output}"
     );
 }
 

@@ -40,12 +40,12 @@ impl Process {
             .stderr(Stdio::piped());
         let child = command.spawn();
         let mut child = child.unwrap_or_else(|error| panic!("{command:?}: {error}"));
-        let said = Arc::<CapturedOutput>::default();
-        said.capture(child.stdout.take().expect("it is piped"));
-        said.capture(child.stderr.take().expect("it is piped"));
+        let output = Arc::<CapturedOutput>::default();
+        output.capture(child.stdout.take().expect("it is piped"));
+        output.capture(child.stderr.take().expect("it is piped"));
         Self {
             child,
-            said,
+            said: output,
             is_over: None,
         }
     }
@@ -76,10 +76,10 @@ impl Process {
     ///
     /// # Panics
     ///
-    /// The process does not end within `patience`.
-    pub fn wait_for_exit(&mut self, patience: Duration) -> ExitStatus {
+    /// The process does not end within `timeout`.
+    pub fn wait_for_exit(&mut self, timeout: Duration) -> ExitStatus {
         // Both outputs end with the process, unless it left children behind.
-        self.said.wait(patience, "it to end", |lines| {
+        self.said.wait(timeout, "it to end", |lines| {
             (lines.open == 0).then_some(())
         });
         let status = self.child.wait().expect("it is a child");
@@ -104,14 +104,14 @@ impl Process {
     ///
     /// # Panics
     ///
-    /// No such line comes within `patience`.
+    /// No such line comes within `timeout`.
     pub fn wait_for_line<T>(
         &self,
-        patience: Duration,
-        what: &str,
+        timeout: Duration,
+        label: &str,
         find: impl Fn(&str) -> Option<T>,
     ) -> T {
-        self.said.wait(patience, what, |lines| {
+        self.said.wait(timeout, label, |lines| {
             lines.lines.iter().find_map(|line| find(line))
         })
     }
@@ -120,11 +120,11 @@ impl Process {
     pub fn wait_for_line_after<T>(
         &self,
         skip: usize,
-        patience: Duration,
-        what: &str,
+        timeout: Duration,
+        label: &str,
         find: impl Fn(&str) -> Option<T>,
     ) -> T {
-        self.said.wait(patience, what, |lines| {
+        self.said.wait(timeout, label, |lines| {
             lines.lines.iter().skip(skip).find_map(|line| find(line))
         })
     }
@@ -165,15 +165,15 @@ impl Drop for Process {
 
 impl CapturedOutput {
     fn capture(self: &Arc<Self>, from: impl Read + Send + 'static) {
-        let said = Arc::clone(self);
-        said.lock().open += 1;
+        let output = Arc::clone(self);
+        output.lock().open += 1;
         std::thread::spawn(move || {
             for line in BufReader::new(from).lines().map_while(Result::ok) {
-                said.lock().lines.push(line);
-                said.news.notify_all();
+                output.lock().lines.push(line);
+                output.news.notify_all();
             }
-            said.lock().open -= 1;
-            said.news.notify_all();
+            output.lock().open -= 1;
+            output.news.notify_all();
         });
     }
 
@@ -181,8 +181,8 @@ impl CapturedOutput {
         self.lines.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn wait<T>(&self, patience: Duration, what: &str, find: impl Fn(&Lines) -> Option<T>) -> T {
-        let until = Instant::now() + patience;
+    fn wait<T>(&self, timeout: Duration, label: &str, find: impl Fn(&Lines) -> Option<T>) -> T {
+        let until = Instant::now() + timeout;
         let mut lines = self.lock();
         loop {
             if let Some(found) = find(&lines) {
@@ -192,7 +192,7 @@ impl CapturedOutput {
             let over = lines.open == 0;
             assert!(
                 !left.is_zero() && !over,
-                "waited for {what}; it said:\n{}",
+                "waited for {label}; it said:\n{}",
                 lines.lines.join("\n")
             );
             let waited = self.news.wait_timeout(lines, left);

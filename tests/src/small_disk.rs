@@ -40,10 +40,10 @@ pub fn with_small_disks(name: &str, body: impl FnOnce()) {
         .env(INSIDE, "yes")
         .output();
     let ran = ran.expect("`unshare` is installed");
-    let said = String::from_utf8_lossy(&ran.stdout);
+    let stdout = String::from_utf8_lossy(&ran.stdout);
     assert!(
-        ran.status.success() && said.contains("1 passed"),
-        "in its own namespace: {said}{}",
+        ran.status.success() && stdout.contains("1 passed"),
+        "in its own namespace: {stdout}{}",
         String::from_utf8_lossy(&ran.stderr)
     );
 }

@@ -10,23 +10,23 @@ fn prose(text: &str) -> impl Iterator<Item = &str> {
 
 /// The anchor that GitHub gives a heading.
 fn anchor(heading: &str) -> String {
-    let is_kept = |letter: &char| letter.is_alphanumeric() || matches!(letter, ' ' | '-' | '_');
-    let kept: String = heading.chars().filter(is_kept).collect();
-    kept.trim().to_lowercase().replace(' ', "-")
+    let is_allowed = |letter: &char| letter.is_alphanumeric() || matches!(letter, ' ' | '-' | '_');
+    let filtered: String = heading.chars().filter(is_allowed).collect();
+    filtered.trim().to_lowercase().replace(' ', "-")
 }
 
 fn resolves(page: &str, link: &str) -> bool {
-    let (file, wanted) = link.split_once('#').unwrap_or((link, ""));
+    let (file, fragment) = link.split_once('#').unwrap_or((link, ""));
     let page = Path::new(page);
     let path = source::root().join(match file {
         "" => page.to_owned(),
         file => page.with_file_name(file),
     });
-    if wanted.is_empty() {
+    if fragment.is_empty() {
         return path.exists();
     }
     let text = std::fs::read_to_string(path).unwrap_or_default();
-    prose(&text).any(|line| line.starts_with('#') && anchor(line) == wanted)
+    prose(&text).any(|line| line.starts_with('#') && anchor(line) == fragment)
 }
 
 #[test]

@@ -18,8 +18,8 @@ fn a_test_that_cannot_run_fails_or_shows_its_skip() {
         test.args(["--exact", name]).env(INSIDE, "yes");
         let output = test.env("TENURE_SKIP", skipped).output().expect("it runs");
         let line = format!("SKIPPED (tape): {name}\n");
-        let is_shown = String::from_utf8_lossy(&output.stderr).contains(&line);
-        (output.status.success(), is_shown)
+        let is_printed = String::from_utf8_lossy(&output.stderr).contains(&line);
+        (output.status.success(), is_printed)
     };
     assert_eq!(run(""), (false, false));
     assert_eq!(run("tapes,root"), (false, false));

@@ -92,10 +92,10 @@ pub(crate) fn code(line: &str) -> &str {
     line.split("//").next().unwrap_or_default()
 }
 
-fn has_extension(path: &str, wanted: &str) -> bool {
+fn has_extension(path: &str, expected: &str) -> bool {
     Path::new(path)
         .extension()
-        .is_some_and(|extension| extension == wanted)
+        .is_some_and(|extension| extension == expected)
 }
 
 fn walk(folder: &str, see: &mut dyn FnMut(&str)) {

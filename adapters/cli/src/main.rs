@@ -58,9 +58,9 @@ fn main() -> ExitCode {
         innermost_matches(&words).try_get_one::<PathBuf>("config"),
         Ok(Some(_))
     );
-    let said = endpoints_from_args(&words);
-    let begun = match &said {
-        Some(said) if !has_file => connect::credentials::init(root.as_deref(), said),
+    let explicit = endpoints_from_args(&words);
+    let begun = match &explicit {
+        Some(explicit) if !has_file => connect::credentials::init(root.as_deref(), explicit),
         _ => Ok(()),
     };
     let done = begun.and_then(|()| {
@@ -75,7 +75,7 @@ fn main() -> ExitCode {
     });
     diagnose_and_exit(
         done,
-        said.map(|said| connect::credentials::endpoints(&said)),
+        explicit.map(|explicit| connect::credentials::endpoints(&explicit)),
     )
 }
 
@@ -114,8 +114,8 @@ fn endpoints_from_args(mut words: &ArgMatches) -> Option<Vec<String>> {
     // The matches tell only in a debug build whether the command has this option.
     let mut options = command.get_arguments();
     options.find(|option| option.get_id() == "endpoints")?;
-    let said = words.try_get_many::<String>("endpoints").ok()?;
-    Some(said.into_iter().flatten().cloned().collect())
+    let values = words.try_get_many::<String>("endpoints").ok()?;
+    Some(values.into_iter().flatten().cloned().collect())
 }
 
 fn report_exit(exit: &Exit) -> ExitCode {

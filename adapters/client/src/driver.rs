@@ -226,8 +226,8 @@ pub(crate) fn start(
     }
     let identifier = settings.session.as_ref().map(|session| &session.identifier);
     if identifier.is_some_and(|identifier| identifier.len() > IDENTIFIER_BYTES_MAX) {
-        let what = "the session's identifier is longer than 1 KiB";
-        return Err(Error::Options(what));
+        let message = "the session's identifier is longer than 1 KiB";
+        return Err(Error::Options(message));
     }
     let farewell = settings.patience;
     let seed = getrandom::u64().map_err(Error::Random)?;
@@ -344,30 +344,30 @@ impl Driver {
         match command {
             DriverMessage::Call {
                 call,
-                want,
+                want: request,
                 answer,
-                place,
+                place: permit,
             } => {
-                drop(place);
-                let gives_back = match &*want {
+                drop(permit);
+                let gives_back = match &*request {
                     ClientCall::Ask(ClientRequest::Transfer { proof, .. }) => Some(proof.fence),
-                    ClientCall::Ask(ask) => ask.gives_back().map(|proof| proof.fence),
+                    ClientCall::Ask(client_request) => client_request.gives_back().map(|proof| proof.fence),
                     _ => None,
                 };
                 let waiting = CallWaiter {
                     answer,
                     gives_back,
-                    watches: matches!(*want, ClientCall::Ask(ClientRequest::Watch(_))),
+                    watches: matches!(*request, ClientCall::Ask(ClientRequest::Watch(_))),
                 };
                 self.answers.insert(call, waiting);
-                self.step_core(Input::Call { call, want: *want });
+                self.step_core(Input::Call { call, want: *request });
             }
             DriverMessage::Abandon(call) => {
                 self.answers.remove(&call);
                 self.step_core(Input::Abandon { call });
             }
             DriverMessage::Release(fence) => self.release(fence),
-            DriverMessage::Fail(fence, ask) => self.end_grant(fence, ClientCall::Ask(*ask)),
+            DriverMessage::Fail(fence, client_request) => self.end_grant(fence, ClientCall::Ask(*client_request)),
             DriverMessage::Check(fence) => self.step_core(Input::Check { fence }),
             DriverMessage::Forget(fence) => {
                 self.step_core(Input::Forget { fence });
@@ -405,10 +405,10 @@ impl Driver {
     }
 
     /// Makes a call of the task itself.
-    fn start_internal_call(&mut self, want: ClientCall) {
+    fn start_internal_call(&mut self, request: ClientCall) {
         self.own_calls -= 1;
         let call = CallId(self.own_calls);
-        self.step_core(Input::Call { call, want });
+        self.step_core(Input::Call { call, want: request });
     }
 
     fn on_link_down(&mut self, link: LinkId) {
@@ -558,8 +558,8 @@ impl Driver {
 
     /// Subscribes to the state of a grant. All guards of a re-entrant grant share one channel.
     fn subscribe_to_grant(&mut self, fence: Fence) -> watch::Receiver<GrantEvent> {
-        let belief = self.client.valid_until(fence).filter(|_| !self.has_left);
-        let Some(until) = belief else {
+        let validity = self.client.valid_until(fence).filter(|_| !self.has_left);
+        let Some(until) = validity else {
             return watch::channel(GONE).1;
         };
         let begin = || watch::channel(GrantEvent::Until(until)).0;
@@ -581,7 +581,7 @@ impl Driver {
     /// they expire. It releases the locks of guards and learns the outcome of abandoned claims, for
     /// at most [`Options::patience`].
     async fn shut_down(mut self) {
-        let patience = self.farewell;
+        let timeout = self.farewell;
         let finish = async {
             let mut closed = None;
             loop {
@@ -599,7 +599,7 @@ impl Driver {
                 self.on_wake(woken);
             }
         };
-        if clock::timeout(patience, finish).await.is_none() {
+        if clock::timeout(timeout, finish).await.is_none() {
             tracing::debug!("no server answered the last requests; the locks end with their ttl");
         }
     }

@@ -45,15 +45,15 @@ impl Leader {
     /// Reads the leader from the lock. A value that an earlier leader wrote is left out. Of
     /// several holders of a shared lock, the one that wrote the value leads, or else the first.
     fn from_lock_view(view: &LockView) -> Option<Self> {
-        let card = view.card.as_ref();
+        let metadata = view.card.as_ref();
         let mut holders = view.holders.iter();
-        let writer = holders.find(|holder| card.is_some_and(|card| card.fence == holder.fence));
+        let writer = holders.find(|holder| metadata.is_some_and(|metadata| metadata.fence == holder.fence));
         let holder = writer.or(view.holders.first())?;
-        let card = card.filter(|card| card.fence == holder.fence);
+        let metadata = metadata.filter(|metadata| metadata.fence == holder.fence);
         Some(Self {
             fence: holder.fence,
             holder: holder.holder.clone(),
-            value: card.map(|card| card.value.clone()),
+            value: metadata.map(|metadata| metadata.value.clone()),
         })
     }
 }

@@ -48,7 +48,7 @@ pub struct Guard {
 
 impl Guard {
     pub(crate) fn new(
-        (client, place): (Client, OwnedSemaphorePermit),
+        (client, permit): (Client, OwnedSemaphorePermit),
         grant: Grant,
         token: Token,
         slot: Slot,
@@ -62,7 +62,7 @@ impl Guard {
             news,
             told: None,
             held: true,
-            _place: place,
+            _place: permit,
         }
     }
 
@@ -194,14 +194,14 @@ impl Guard {
     pub async fn convert(&mut self, mode: Mode, wait: Duration) -> Result<(), Error> {
         let parts = |mode| LockSet::one(self.grant.key().clone(), mode);
         let had = self.grant.parts.first().mode;
-        let (had, meanwhile, wanted) = (parts(had), parts(had.common(mode)), parts(mode));
+        let (had, meanwhile, requested) = (parts(had), parts(had.common(mode)), parts(mode));
         self.grant.parts = meanwhile;
-        let want = ClientCall::Convert {
+        let call = ClientCall::Convert {
             fence: self.grant.fence,
-            parts: wanted.clone(),
+            parts: requested.clone(),
             wait_ms: millis(wait),
         };
-        let mut reply = match self.client.call(want).await {
+        let mut reply = match self.client.call(call).await {
             Ok(reply) => reply,
             Err(error) => {
                 if error.is_without_effect() {
@@ -223,7 +223,7 @@ impl Guard {
             (Answer::Granted(grant), Some(token), Some(news)) => {
                 (self.grant, self.token, self.slot, self.news) = (grant, token, slot, news);
             }
-            (Answer::Converted { .. }, _, _) => self.grant.parts = wanted,
+            (Answer::Converted { .. }, _, _) => self.grant.parts = requested,
             _ => return Err(Error::Confused),
         }
         Ok(())
@@ -274,14 +274,14 @@ impl Guard {
     }
 
     /// Sends a request that gives the grant back.
-    pub(crate) async fn send_end_request(mut self, ask: ClientRequest) -> Result<Answer, Error> {
+    pub(crate) async fn send_end_request(mut self, request: ClientRequest) -> Result<Answer, Error> {
         let is_lost = matches!(self.news(), GrantEvent::Lost(_));
-        let asked = self.client.start_call(ClientCall::Ask(ask)).await?;
+        let call = self.client.start_call(ClientCall::Ask(request)).await?;
         self.held = false; // before that, dropping the guard releases it
         if !is_lost {
-            return asked.await_result().await?.into_answer();
+            return call.await_result().await?.into_answer();
         }
-        let answer = clock::timeout(TIMEOUT_AFTER_LOSS, asked.await_result()).await;
+        let answer = clock::timeout(TIMEOUT_AFTER_LOSS, call.await_result()).await;
         answer
             .ok_or(Failed::TimedOut { sent: true })??
             .into_answer()
@@ -351,7 +351,7 @@ impl GuardWatch {
 }
 
 /// Waits until a server reports an event that ended the grant, or that it may have missed one.
-async fn wait_for_grant_end(fence: Fence, told: &mut Option<GuardWatch>) {
+async fn wait_for_grant_end(fence: Fence, watch: &mut Option<GuardWatch>) {
     let concerns = |transition: &LockEvent| {
         let ends = matches!(
             transition.what,
@@ -363,8 +363,8 @@ async fn wait_for_grant_end(fence: Fence, told: &mut Option<GuardWatch>) {
         );
         ends && transition.claim == Claim::Grant(fence)
     };
-    if let Some(told) = told {
-        while let Ok(seen) = told.watching.next().await {
+    if let Some(watch) = watch {
+        while let Ok(seen) = watch.watching.next().await {
             if seen.value.is_cut || seen.value.transitions.iter().any(concerns) {
                 return;
             }

@@ -97,7 +97,7 @@ impl Client {
         let key = options.settings.key.as_ref().map(PrivateKey::public);
         let (commands, inbox) = mpsc::channel(MESSAGES_QUEUED_MAX);
         let (handle, handles) = mpsc::channel(1);
-        let shown = driver::start(options, resumed, inbox, handles)?;
+        let outputs = driver::start(options, resumed, inbox, handles)?;
         let shared = HandleState {
             places: Arc::new(Semaphore::new(CALLS_QUEUED_MAX)),
             guards: Arc::new(Semaphore::new(HELD_GRANTS_MAX)),
@@ -106,7 +106,7 @@ impl Client {
             next_call: AtomicU64::new(1),
             has_session,
             key,
-            shown,
+            shown: outputs,
         };
         Ok(Self {
             shared: Arc::new(shared),
@@ -430,28 +430,28 @@ impl Client {
         while ended.changed().await.is_ok() {}
     }
 
-    pub(crate) async fn submit_change(&self, ask: ClientRequest) -> Result<Answer, Error> {
-        self.call(ClientCall::Ask(ask)).await?.into_answer()
+    pub(crate) async fn submit_change(&self, request: ClientRequest) -> Result<Answer, Error> {
+        self.call(ClientCall::Ask(request)).await?.into_answer()
     }
 
     /// Makes a call and waits for its result. If the caller drops the future, a waiting claim
     /// leaves the queue.
-    pub(crate) async fn call(&self, want: ClientCall) -> Result<CallResult, Error> {
-        self.start_call(want).await?.await_result().await
+    pub(crate) async fn call(&self, request: ClientCall) -> Result<CallResult, Error> {
+        self.start_call(request).await?.await_result().await
     }
 
     /// Passes a call to the client's task. The task makes it even if the caller does not wait for
     /// the result.
-    pub(crate) async fn start_call(&self, want: ClientCall) -> Result<PendingCall, Error> {
-        let place = Arc::clone(&self.shared.places).acquire_owned().await;
-        let place = place.map_err(|_| Error::Closed)?;
+    pub(crate) async fn start_call(&self, request: ClientCall) -> Result<PendingCall, Error> {
+        let permit = Arc::clone(&self.shared.places).acquire_owned().await;
+        let permit = permit.map_err(|_| Error::Closed)?;
         let call = CallId(self.shared.next_call.fetch_add(1, Ordering::Relaxed));
         let (answer, answered) = oneshot::channel();
         let command = DriverMessage::Call {
             call,
-            want: Box::new(want),
+            want: Box::new(request),
             answer,
-            place,
+            place: permit,
         };
         let sent = self.shared.commands.send(command).await;
         sent.map_err(|_| Error::Closed)?;
@@ -465,8 +465,8 @@ impl Client {
 
     /// Takes the permit for one more guard.
     pub(crate) fn permit_for_guard(&self) -> Result<OwnedSemaphorePermit, Error> {
-        let place = Arc::clone(&self.shared.guards).try_acquire_owned();
-        place.map_err(|_| Error::Failed(Failed::Busy))
+        let permit = Arc::clone(&self.shared.guards).try_acquire_owned();
+        permit.map_err(|_| Error::Failed(Failed::Busy))
     }
 
     /// Takes the permit to follow the events of a lock. `None` if all are taken.
@@ -477,8 +477,8 @@ impl Client {
     /// Sends a command that needs no answer. It never finds the queue full, which has room for one
     /// such command of each guard and each call.
     pub(crate) fn notify_driver(&self, command: DriverMessage) {
-        let said = self.shared.commands.try_send(command);
-        let is_lost = matches!(said, Err(TrySendError::Full(_)));
+        let sent = self.shared.commands.try_send(command);
+        let is_lost = matches!(sent, Err(TrySendError::Full(_)));
         debug_assert!(
             !is_lost,
             "the queue has room for the last commands of all guards and calls"

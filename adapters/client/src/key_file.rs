@@ -20,12 +20,12 @@ pub(crate) struct KeyFile {
 }
 
 impl KeyFile {
-    pub(crate) fn new(path: PathBuf, look_every: Duration) -> Self {
+    pub(crate) fn new(path: PathBuf, poll_interval: Duration) -> Self {
         Self {
             path,
             used: String::new(),
-            look_every,
-            look_at: clock::now().plus(look_every),
+            look_every: poll_interval,
+            look_at: clock::now().plus(poll_interval),
         }
     }
 

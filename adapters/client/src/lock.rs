@@ -245,8 +245,8 @@ impl LockRequest {
         };
         // Servers of version 0.1 skip the value without a word.
         let seen = client.inspect_stale(guard.grant().key().clone()).await;
-        let card = seen.ok().and_then(|seen| seen.value.card);
-        if !card.is_some_and(|card| card.fence == guard.fence() && card.value == value)
+        let metadata = seen.ok().and_then(|seen| seen.value.card);
+        if !metadata.is_some_and(|metadata| metadata.fence == guard.fence() && metadata.value == value)
             && let Err(error) = guard.write(value).await
         {
             drop(guard.release().await);
@@ -263,7 +263,7 @@ impl LockRequest {
         if value.is_some() && acquire.may_have_value() {
             acquire.parts = acquire.parts.with_value(value);
         }
-        let place = client.permit_for_guard()?;
+        let permit = client.permit_for_guard()?;
         let mut reply = client.call(ClientCall::Acquire { acquire, renew }).await?;
         let (
             ServerMessage::Decided {
@@ -277,7 +277,7 @@ impl LockRequest {
         else {
             return Err(Error::Confused);
         };
-        let of = (client.internal_clone(), place);
+        let of = (client.internal_clone(), permit);
         Ok((Guard::new(of, grant, token, slot, news), item))
     }
 

@@ -120,8 +120,8 @@ impl Options {
     /// ever answered this client, as after a typing error in an address. By default only
     /// [`Self::patience`] ends such calls, since a server may be starting.
     #[must_use]
-    pub const fn refusals(mut self, patience: Duration) -> Self {
-        self.refusals = Some(patience);
+    pub const fn refusals(mut self, timeout: Duration) -> Self {
+        self.refusals = Some(timeout);
         self
     }
 
@@ -200,15 +200,15 @@ impl Options {
 ///
 /// The file can't be read, or holds no text.
 pub fn api_key_in(file: &Path) -> io::Result<String> {
-    let said = |kind, error: &dyn Display| {
+    let file_error = |kind, error: &dyn Display| {
         let file = file.display();
         io::Error::new(kind, format!("{file}: {error}"))
     };
-    let bytes = std::fs::read(file).map_err(|error| said(error.kind(), &error))?;
-    let key = decode_text(&bytes).map_err(|error| said(io::ErrorKind::InvalidData, &error))?;
+    let bytes = std::fs::read(file).map_err(|error| file_error(error.kind(), &error))?;
+    let key = decode_text(&bytes).map_err(|error| file_error(io::ErrorKind::InvalidData, &error))?;
     match trim_pasted(key) {
         // Without a key, a server on loopback would allow everything.
-        "" => Err(said(io::ErrorKind::InvalidData, &"it has no API key")),
+        "" => Err(file_error(io::ErrorKind::InvalidData, &"it has no API key")),
         key => Ok(key.to_owned()),
     }
 }

@@ -88,8 +88,8 @@ impl Client {
     ///
     /// The token is wrong (`codes::BAD_PROOF`), or no server answered.
     pub async fn verify(&self, grant: impl Into<Verify> + Send) -> Result<Seen<Verdict>, Error> {
-        let ask = ClientRequest::Read(Query::Verify(grant.into()));
-        seen!(self, ask, Verdict)
+        let request = ClientRequest::Read(Query::Verify(grant.into()));
+        seen!(self, request, Verdict)
     }
 
     /// A page of the locks that are held or waited for. Linearizable.
@@ -117,8 +117,8 @@ impl Client {
     ///
     /// No server answered.
     pub async fn place(&self, ticket: TicketId) -> Result<Seen<Option<PositionView>>, Error> {
-        let ask = ClientRequest::Read(Query::Position { ticket });
-        seen!(self, ask, Position)
+        let request = ClientRequest::Read(Query::Position { ticket });
+        seen!(self, request, Position)
     }
 
     /// Waits until the position of a claim differs from `position`, which may be 0, or the claim
@@ -133,10 +133,10 @@ impl Client {
         ticket: TicketId,
         position: u64,
     ) -> Result<Seen<Option<PositionView>>, Error> {
-        let what = Watched::Position { ticket, position };
+        let target = Watched::Position { ticket, position };
         let wait_ms = WATCH_MS_MAX;
-        let ask = ClientRequest::Watch(Watch { what, wait_ms });
-        seen!(self, ask, Position)
+        let request = ClientRequest::Watch(Watch { what: target, wait_ms });
+        seen!(self, request, Position)
     }
 
     /// Tells what a request would result in now: success, a wait or a refusal, and which clients
@@ -146,12 +146,12 @@ impl Client {
     /// # Errors
     ///
     /// No server answered, the proof is wrong, or the request changes nothing.
-    pub async fn explain(&self, ask: ClientRequest) -> Result<Seen<Explained>, Error> {
-        let ask = ClientRequest::Explain {
-            ask: Box::new(ask),
+    pub async fn explain(&self, request: ClientRequest) -> Result<Seen<Explained>, Error> {
+        let request = ClientRequest::Explain {
+            ask: Box::new(request),
             is_stale: false,
         };
-        seen!(self, ask, Explained)
+        seen!(self, request, Explained)
     }
 
     /// The past events of locks, as far as the servers remember: which clients held, waited, or
@@ -198,10 +198,10 @@ impl Client {
 
     pub(crate) async fn fetch_event_page(
         &self,
-        ask: ClientRequest,
+        request: ClientRequest,
     ) -> Result<Seen<EventPage>, Error> {
-        let is_stale = matches!(ask, ClientRequest::Stale(_) | ClientRequest::Watch(_));
-        match self.call(ClientCall::Ask(ask)).await?.message {
+        let is_stale = matches!(request, ClientRequest::Stale(_) | ClientRequest::Watch(_));
+        match self.call(ClientCall::Ask(request)).await?.message {
             ServerMessage::Events { page, slot, stamp } => Ok(Seen {
                 value: page,
                 slot,

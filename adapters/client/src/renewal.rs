@@ -56,7 +56,7 @@ impl Client {
         follows: Option<u32>,
     ) -> Result<Renewal, Error> {
         let ttl_ms = ttl.map(millis);
-        let want = ClientCall::Renew {
+        let call = ClientCall::Renew {
             proof,
             ttl_ms,
             follows,
@@ -67,7 +67,7 @@ impl Client {
             renewal,
             remaining_ms,
             ..
-        } = self.call(want).await?.into_answer()?
+        } = self.call(call).await?.into_answer()?
         else {
             return Err(Error::Confused);
         };

@@ -37,8 +37,8 @@ impl Client {
     /// answered: then the session is unchanged.
     pub async fn resume(options: Options, session: SessionText) -> Result<Resumed, Error> {
         if !options.has_session() {
-            let what = "the options need a session, which the client opens when this one has ended";
-            return Err(Error::Options(what));
+            let message = "the options need a session, which the client opens when this one has ended";
+            return Err(Error::Options(message));
         }
         let client = Self::start(options, Some(session))?;
         let (mut guards, mut after) = (Vec::new(), Fence::default());

@@ -15,9 +15,9 @@ pub(crate) struct UnreachableDetector {
 }
 
 impl UnreachableDetector {
-    pub(crate) const fn new(patience: Option<Duration>, servers: usize, now: HostTime) -> Self {
+    pub(crate) const fn new(timeout: Option<Duration>, servers: usize, now: HostTime) -> Self {
         Self {
-            patience,
+            patience: timeout,
             began: now,
             servers,
             in_a_row: 0,
@@ -36,7 +36,7 @@ impl UnreachableDetector {
             io::ErrorKind::ConnectionRefused => self.in_a_row + 1,
             _ => 0,
         };
-        let is_over = |patience| now.since(self.began) >= patience;
+        let is_over = |timeout| now.since(self.began) >= timeout;
         self.in_a_row >= self.servers && self.patience.is_some_and(is_over)
     }
 }

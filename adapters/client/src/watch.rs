@@ -29,20 +29,20 @@ pub struct Watching {
 
 impl Debug for Watching {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
-        let mut shown = f.debug_struct("Watching");
-        shown.field("of", &self.of).field("after", &self.after);
-        shown.finish_non_exhaustive()
+        let mut debug = f.debug_struct("Watching");
+        debug.field("of", &self.of).field("after", &self.after);
+        debug.finish_non_exhaustive()
     }
 }
 
 impl Watching {
     pub(crate) const fn new(client: Client, of: Scope, after: EventId) -> Self {
-        let asked = None;
+        let in_flight = None;
         Self {
             client,
             of,
             after,
-            asked,
+            asked: in_flight,
         }
     }
 
@@ -60,20 +60,20 @@ impl Watching {
     /// No server answered. It may be called again and continues where it was.
     pub async fn next(&mut self) -> Result<Seen<EventPage>, Error> {
         loop {
-            let asked = self.asked.get_or_insert_with(|| {
+            let in_flight = self.asked.get_or_insert_with(|| {
                 let query = EventQuery {
                     of: self.of.clone(),
                     after: Some(self.after),
                     limit: HISTORY_PAGE_MAX,
                 };
-                let ask = ClientRequest::Watch(Watch {
+                let request = ClientRequest::Watch(Watch {
                     what: Watched::Locks(query),
                     wait_ms: WAIT_MS,
                 });
                 let client = self.client.clone();
-                Box::pin(async move { client.fetch_event_page(ask).await })
+                Box::pin(async move { client.fetch_event_page(request).await })
             });
-            let answered = asked.await;
+            let answered = in_flight.await;
             self.asked = None;
             let seen = answered?;
             self.after = seen.value.upto;

@@ -90,8 +90,8 @@ mod tests {
             let mut file = vec![0; 3 * 4096];
             let stored = write_head_last(&group, |slices, offset| {
                 let bytes = slices.iter().flat_map(|slice| slice.iter()).take(most);
-                let places = file[offset as usize..].iter_mut().zip(bytes);
-                let written = places.map(|(place, byte)| *place = *byte).count();
+                let targets = file[offset as usize..].iter_mut().zip(bytes);
+                let written = targets.map(|(target, byte)| *target = *byte).count();
                 assert!(file[4096..4104] == [0; 8] || file[4096..] == group.bytes);
                 Ok(written)
             });

@@ -120,10 +120,10 @@ impl TracedFs {
     }
 
     /// Reports an operation to the test, if there is one.
-    fn trace_event(&self, what: impl FnOnce() -> FileEvent) {
+    fn trace_event(&self, event: impl FnOnce() -> FileEvent) {
         if let Some(trace) = &self.trace {
             // The disk goes on when the test has stopped listening.
-            drop(trace.send(what()));
+            drop(trace.send(event()));
         }
     }
 }

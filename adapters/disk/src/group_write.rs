@@ -58,16 +58,16 @@ impl SealedWrite {
 
 impl GroupWrite {
     fn run(&self, shared: &DiskState) -> Result<(), DiskError> {
-        let (group, place @ (_, path)) = (&self.group, self.segment.file_and_path());
+        let (group, target @ (_, path)) = (&self.group, self.segment.file_and_path());
         if self.previous.is_some() {
-            check_in_place(place)?;
+            check_in_place(target)?;
         }
         let stored = self.segment.write_group(group);
         stored.map_err(DiskError::io("written", path))?;
         self.files
             .trace_group_write(path, group.offset, group.bytes.clone());
         let began = Instant::now();
-        self.files.sync(place)?;
+        self.files.sync(target)?;
         let bytes = u64::try_from(group.bytes.len()).unwrap_or(u64::MAX);
         shared.counters().record_sync(bytes, began.elapsed());
         self.end_file.record(self.end, shared.newest_snapshot())?;

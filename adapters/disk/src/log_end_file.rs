@@ -49,9 +49,9 @@ impl EndFile {
         let path = dir.join(NAME);
         if !path.exists() {
             let unfinished = path.with_extension("new");
-            let place = (&files.create(&unfinished)?, &*unfinished);
-            files.write(place, 0, &reached.encode().repeat(2))?;
-            files.sync(place)?;
+            let target = (&files.create(&unfinished)?, &*unfinished);
+            files.write(target, 0, &reached.encode().repeat(2))?;
+            files.sync(target)?;
             files.rename(&unfinished, &path)?;
             files.sync_folder(dir)?;
         }
@@ -75,8 +75,8 @@ impl EndFile {
         };
         let is_second = self.is_second_next.fetch_not(Ordering::SeqCst);
         let offset = if is_second { FILE_BYTES as u64 / 2 } else { 0 };
-        let place = (&self.file, &*self.path);
-        self.files.write(place, offset, &reached.encode())
+        let target = (&self.file, &*self.path);
+        self.files.write(target, offset, &reached.encode())
     }
 
     pub(crate) fn sync(&self) -> Result<(), DiskError> {

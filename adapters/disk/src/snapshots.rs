@@ -193,16 +193,16 @@ impl SnapshotFiles {
         self.shared.check_not_failed()?;
         self.shared.set_snapshot_write_time(None);
         let Some(writing) = self.writing.take() else {
-            let why = self.given_up.take();
-            let why = why.unwrap_or_else(|| format!("snapshot {id} was never started"));
-            return Ok(SnapshotOutcome::GivenUp(why));
+            let reason = self.given_up.take();
+            let reason = reason.unwrap_or_else(|| format!("snapshot {id} was never started"));
+            return Ok(SnapshotOutcome::GivenUp(reason));
         };
         let (slot, found) = (writing.encoder.slot(), writing.encoder.next_chunk());
         if (slot, found) != (id.slot, chunks) {
-            let why =
+            let reason =
                 format!("snapshot {id} has {chunks} chunks, but {found} of slot {slot} arrived");
-            self.remove_unfinished(Some((slot, why.clone())))?;
-            return Ok(SnapshotOutcome::GivenUp(why));
+            self.remove_unfinished(Some((slot, reason.clone())))?;
+            return Ok(SnapshotOutcome::GivenUp(reason));
         }
         let contents = match self.sync_and_rename(writing, id) {
             Err(error) if error.is_full() => {
@@ -232,7 +232,7 @@ impl SnapshotFiles {
             state.write_snapshot(|index, bytes| self.write_chunk(slot, index, bytes))?;
         match self.finish_snapshot(id, chunks, &[])? {
             SnapshotOutcome::Durable => Ok(()),
-            SnapshotOutcome::GivenUp(why) => Err(DiskError::SnapshotRefused(self.path(id), why)),
+            SnapshotOutcome::GivenUp(reason) => Err(DiskError::SnapshotRefused(self.path(id), reason)),
         }
     }
 
@@ -251,13 +251,13 @@ impl SnapshotFiles {
             self.read_chunks(id, &mut |_| Ok(()))?;
         }
         let contents = &self.whole[&id];
-        let Some(place) = contents.chunk_range(index) else {
+        let Some(range) = contents.chunk_range(index) else {
             return Ok(None);
         };
         let io = || DiskError::io("read", &path);
-        let mut bytes = vec![0; place.bytes];
+        let mut bytes = vec![0; range.bytes];
         let file = File::open(&path).map_err(io())?;
-        file.read_exact_at(&mut bytes, place.offset).map_err(io())?;
+        file.read_exact_at(&mut bytes, range.offset).map_err(io())?;
         let payload = match contents.checked_payload(index, &bytes) {
             Ok(payload) => payload.len(),
             Err(damage) => {
@@ -400,8 +400,8 @@ impl SnapshotFiles {
         writing: &mut UnfinishedSnapshot,
         bytes: &[u8],
     ) -> Result<(), DiskError> {
-        let place = (&writing.file, &*writing.path);
-        self.files.write(place, writing.at, bytes)?;
+        let target = (&writing.file, &*writing.path);
+        self.files.write(target, writing.at, bytes)?;
         writing.at += u64::try_from(bytes.len()).unwrap_or(u64::MAX);
         Ok(())
     }
@@ -412,20 +412,20 @@ impl SnapshotFiles {
         writing: UnfinishedSnapshot,
         id: SnapshotId,
     ) -> Result<ChunkIndex, DiskError> {
-        let place = (&writing.file, &*writing.path);
+        let target = (&writing.file, &*writing.path);
         let (end, contents) = writing.encoder.finish(id.hash);
-        self.files.write(place, writing.at, &end)?;
-        self.files.sync(place)?;
+        self.files.write(target, writing.at, &end)?;
+        self.files.sync(target)?;
         self.files.rename(&writing.path, &self.path(id))?;
         self.files.sync_folder(&self.folder)?;
         Ok(contents)
     }
 
     /// Removes the snapshot that is being written.
-    fn remove_unfinished(&mut self, why: Option<(Slot, String)>) -> Result<(), DiskError> {
+    fn remove_unfinished(&mut self, reason: Option<(Slot, String)>) -> Result<(), DiskError> {
         let begun = self.writing.take().map(|writing| writing.encoder.slot());
-        let slot = why.as_ref().map(|(slot, _)| *slot).or(begun);
-        self.given_up = why.map(|(_, why)| why);
+        let slot = reason.as_ref().map(|(slot, _)| *slot).or(begun);
+        self.given_up = reason.map(|(_, reason)| reason);
         let Some(slot) = slot else {
             return Ok(());
         };
@@ -438,11 +438,11 @@ impl SnapshotFiles {
     fn prune(&mut self, keep: usize, also: &[SnapshotId]) -> Result<(), DiskError> {
         let named = self.list()?;
         let good = named.iter().filter(|id| !self.damaged.contains(id));
-        let mut kept: Vec<SnapshotId> = good.take(keep).copied().collect();
-        kept.extend(also);
+        let mut retained: Vec<SnapshotId> = good.take(keep).copied().collect();
+        retained.extend(also);
         let mut removed = false;
         for id in named {
-            if !kept.contains(&id) {
+            if !retained.contains(&id) {
                 self.files.remove(&self.path(id))?;
                 self.whole.remove(&id);
                 self.damaged.remove(&id);
@@ -469,10 +469,10 @@ impl SnapshotFiles {
         let mut reader = SnapshotReader::new(self.cluster, id, len);
         let (mut at, mut bytes) = (0, Vec::new());
         while !reader.is_done() {
-            let wanted = reader.bytes_needed().map_err(damaged)?;
-            bytes.resize(wanted, 0);
+            let needed = reader.bytes_needed().map_err(damaged)?;
+            bytes.resize(needed, 0);
             file.read_exact_at(&mut bytes, at).map_err(io())?;
-            at += u64::try_from(wanted).unwrap_or(u64::MAX);
+            at += u64::try_from(needed).unwrap_or(u64::MAX);
             if let Some(chunk) = reader.feed(&bytes).map_err(damaged)? {
                 take(chunk).map_err(|reason| DiskError::SnapshotRefused(path.clone(), reason))?;
             }

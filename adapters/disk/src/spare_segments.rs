@@ -210,7 +210,7 @@ impl Spares {
     /// Begins to make the next segment. An earlier failure is reported until one succeeds.
     fn begin_creation(&mut self) {
         assert!(self.making.is_none(), "one segment is created at a time");
-        let (tell, made) = sync_channel(1);
+        let (sender, made) = sync_channel(1);
         let (segments, number, bytes) = (
             self.segments.clone(),
             self.next,
@@ -220,7 +220,7 @@ impl Spares {
         self.raise_urgency_if_low();
         let urgency = self.urgency.clone();
         // The receiver is gone when the server stops.
-        let work = move || drop(tell.send(create_segment(&segments, number, bytes, &urgency)));
+        let work = move || drop(sender.send(create_segment(&segments, number, bytes, &urgency)));
         let path = self.segments.path(self.next);
         match thread::Builder::new()
             .name("log-spare".to_owned())

@@ -73,9 +73,9 @@ impl SuperblockFile {
     /// Writes a change to one copy after the other, and syncs each before the next.
     pub(crate) fn write(&self, pending: PendingSuperblock) -> Result<DurableSuperblock, DiskError> {
         for write in pending.writes() {
-            let place = (&self.file, &*self.path);
-            self.files.write(place, write.offset, &write.bytes)?;
-            self.files.sync(place)?;
+            let target = (&self.file, &*self.path);
+            self.files.write(target, write.offset, &write.bytes)?;
+            self.files.sync(target)?;
         }
         Ok(pending.confirm_durable())
     }

@@ -49,16 +49,16 @@ impl Backlog {
         self.has_requests_of(conn) && self.closed.insert(conn)
     }
 
-    /// Adds requests to `inputs` until they have cost `room`.
-    pub(crate) fn take(&mut self, mut room: usize, inputs: &mut Vec<Input>) {
-        while room > 0
+    /// Adds requests to `inputs` until they have cost `budget`.
+    pub(crate) fn take(&mut self, mut budget: usize, inputs: &mut Vec<Input>) {
+        while budget > 0
             && let Some(tag) = self.order.pop()
         {
             let Some(BackloggedRequest { request, returns }) = self.requests.remove(&tag) else {
                 continue;
             };
             let conn = tag.conn;
-            room = room.saturating_sub(request.cost());
+            budget = budget.saturating_sub(request.cost());
             inputs.push(Input::Request { tag, request });
             inputs.extend(returns.map(|returns| Input::Gone { tag, returns }));
             if self.closed.contains(&conn) && !self.has_requests_of(conn) {

@@ -63,12 +63,12 @@ impl Connections {
 
     /// Registers the request `tag`. Returns false if its connection has ended.
     pub(crate) fn register_request(&mut self, tag: Tag, request: &Request, now: HostTime) -> bool {
-        let ask = &request.ask;
+        let operation = &request.ask;
         let waiting = TimedRequest {
             since: now,
-            measured: self.metrics.latency_for(ask).clone(),
+            measured: self.metrics.latency_for(operation).clone(),
             zone: request.zone,
-            may_take_long: matches!(ask, ClientRequest::Watch(_)),
+            may_take_long: matches!(operation, ClientRequest::Watch(_)),
             leaves: false,
         };
         let caller = self.open.get_mut(&tag.conn);

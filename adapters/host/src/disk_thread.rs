@@ -49,17 +49,17 @@ impl<T: Send + 'static> DiskThread<T> {
     /// Begins `job`. [`DiskThread::take_done`] has the result later.
     pub(crate) fn begin(
         &mut self,
-        place: JobThread,
+        thread: JobThread,
         job: impl FnOnce() -> io::Result<T> + Send + 'static,
     ) -> io::Result<()> {
-        let (tell, told) = oneshot::channel();
+        let (sender, receiver) = oneshot::channel();
         let name = self.name;
         self.begin_async(
-            async move { told.await.unwrap_or_else(|_| Err(thread_ended_error(name))) },
+            async move { receiver.await.unwrap_or_else(|_| Err(thread_ended_error(name))) },
         );
         // The receiver is gone when the server stops.
-        let call: BlockingCall = Box::new(move || drop(tell.send(job())));
-        match place {
+        let call: BlockingCall = Box::new(move || drop(sender.send(job())));
+        match thread {
             JobThread::Inline => {
                 call();
                 Ok(())

@@ -287,12 +287,12 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
             yield_now().await;
             self.gather_inputs().await?;
         }
-        let Some(why) = self.failed else {
+        let Some(error) = self.failed else {
             return Ok(());
         };
         self.snapshots = SnapshotThread::unstarted(); // ends what they do now, which may fail
         self.log.close().map_err(disk_error("synced"))?;
-        Err(why)
+        Err(error)
     }
 
     /// Passes the gathered inputs to the node and handles its outputs, until there are no further
@@ -310,18 +310,18 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
         }
         let now = clock::now();
         self.audit.flush_suppressed(now);
-        let asked_age = std::mem::take(&mut self.asked_age);
+        let age_queries = std::mem::take(&mut self.asked_age);
         if let Some(view) = self.node.view() {
             self.metrics.update(&view, now);
             events::log_level(&mut self.level, &view);
             let ends = &self.metrics.api_key_end;
             self.api_keys.check_expiry(&view, now, ends);
             let now = (view.applied, view.machine.stamp());
-            for (mut count, tell) in asked_age {
+            for (mut count, reply_to) in age_queries {
                 match count.as_mut().map_or(Some(0), |it| it.resume(view.machine)) {
                     // The caller may be gone.
-                    Some(older) => drop(tell.send(AgeCounts { now, older })),
-                    None => self.asked_age.push((count, tell)),
+                    Some(older) => drop(reply_to.send(AgeCounts { now, older })),
+                    None => self.asked_age.push((count, reply_to)),
                 }
             }
         }

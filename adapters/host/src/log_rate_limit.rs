@@ -57,15 +57,15 @@ mod tests {
     fn of_many_lines_a_second_some_are_told_and_the_others_are_counted() {
         let lines = LogRateLimiter::default();
         let at = |millis: u64| HostTime::from_nanos(millis * 1_000_000);
-        let told = |from: u64| {
+        let logged = |from: u64| {
             (0..50)
                 .filter(|more| lines.try_log(at(from + more)).is_some())
                 .count()
         };
-        assert_eq!(told(7_000), usize::try_from(LINES_PER_SECOND).unwrap());
+        assert_eq!(logged(7_000), usize::try_from(LINES_PER_SECOND).unwrap());
         assert_eq!(lines.try_log(at(8_000)), Some(40));
         assert_eq!(lines.try_log(at(8_001)), Some(0));
-        told(9_000);
+        logged(9_000);
         assert_eq!(
             lines.take_suppressed(at(9_999)),
             0,

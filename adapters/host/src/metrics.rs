@@ -299,9 +299,9 @@ impl RequestMetrics {
         }
     }
 
-    /// The metric for the time until the first answer to `ask`.
-    pub(crate) const fn latency_for(&self, ask: &ClientRequest) -> &Histogram {
-        match ask {
+    /// The metric for the time until the first answer to `request`.
+    pub(crate) const fn latency_for(&self, request: &ClientRequest) -> &Histogram {
+        match request {
             ClientRequest::Acquire(_) => &self.acquire,
             ClientRequest::Release { .. }
             | ClientRequest::Complete { .. }

@@ -185,8 +185,8 @@ impl NodeSender {
     }
 
     /// Asks the host to stop, because this server can't serve.
-    pub async fn fail(&self, why: HostError) {
-        self.send_shutdown(PeerEvent::Fail(why)).await;
+    pub async fn fail(&self, error: HostError) {
+        self.send_shutdown(PeerEvent::Fail(error)).await;
     }
 
     async fn send_shutdown(&self, how: PeerEvent) {
@@ -231,17 +231,17 @@ impl NodeSender {
     ///
     /// The server is stopping.
     pub async fn count_older_than(&self, than: Option<LogInstant>) -> Result<AgeCounts, Stopped> {
-        let (tell, told) = oneshot::channel();
-        self.send_caller_event(CallerEvent::Age(than, tell)).await?;
-        told.await.map_err(|_| Stopped)
+        let (sender, receiver) = oneshot::channel();
+        self.send_caller_event(CallerEvent::Age(than, sender)).await?;
+        receiver.await.map_err(|_| Stopped)
     }
 
-    async fn send_caller_event(&self, what: CallerEvent) -> Result<(), Stopped> {
-        self.callers.send(what).await.map_err(|_| Stopped)
+    async fn send_caller_event(&self, event: CallerEvent) -> Result<(), Stopped> {
+        self.callers.send(event).await.map_err(|_| Stopped)
     }
 
-    async fn send_peer_event(&self, what: PeerEvent) -> Result<(), Stopped> {
-        self.peers.send(what).await.map_err(|_| Stopped)
+    async fn send_peer_event(&self, event: PeerEvent) -> Result<(), Stopped> {
+        self.peers.send(event).await.map_err(|_| Stopped)
     }
 }
 
@@ -259,18 +259,18 @@ impl Conn {
     /// # Errors
     ///
     /// The queue is full, or the server is stopping: answer "busy".
-    pub fn try_submit(&self, request: u64, what: impl Into<Box<Request>>) -> Result<(), QueueFull> {
-        let what = what.into();
-        let place = QueuePermit::try_acquire(&self.lanes, what.lane())?;
-        let request = CallerEvent::Request(self.tag(request), what, Some(place));
+    pub fn try_submit(&self, request: u64, body: impl Into<Box<Request>>) -> Result<(), QueueFull> {
+        let body = body.into();
+        let permit = QueuePermit::try_acquire(&self.lanes, body.lane())?;
+        let request = CallerEvent::Request(self.tag(request), body, Some(permit));
         self.callers.try_send(request).map_err(|_| QueueFull)
     }
 
     /// Passes on a request, as [`Self::try_submit`], and waits while the queue is full.
-    pub async fn submit(&self, request: u64, what: Request) {
+    pub async fn submit(&self, request: u64, body: Request) {
         self.send_event(CallerEvent::Request(
             self.tag(request),
-            Box::new(what),
+            Box::new(body),
             None,
         ))
         .await;
@@ -294,9 +294,9 @@ impl Conn {
         self.send_event(CallerEvent::Close(self.id)).await;
     }
 
-    async fn send_event(&self, what: CallerEvent) {
+    async fn send_event(&self, event: CallerEvent) {
         // A host that has stopped knows no connections.
-        drop(self.callers.send(what).await);
+        drop(self.callers.send(event).await);
     }
 
     const fn tag(&self, request: u64) -> Tag {

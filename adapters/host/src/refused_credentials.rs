@@ -8,10 +8,10 @@ use tenure_rt::clock;
 use tracing::field::display;
 
 /// Logs that the credential of a client was refused, at most ten times a second.
-pub fn log_refused_credential(from: Option<IpAddr>, why: &str) {
+pub fn log_refused_credential(from: Option<IpAddr>, reason: &str) {
     static LINES: LazyLock<LogRateLimiter> = LazyLock::new(LogRateLimiter::default);
     if let Some(untold) = LINES.try_log(clock::now()) {
         let (from, untold) = (from.map(display), (untold > 0).then_some(untold));
-        tracing::warn!(target: "audit", from, untold, "refused: {why}");
+        tracing::warn!(target: "audit", from, untold, "refused: {reason}");
     }
 }

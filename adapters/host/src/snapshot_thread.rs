@@ -85,14 +85,14 @@ impl<T: Send + 'static> SnapshotThread<T> {
             return Ok(());
         };
         let (hand, jobs) = sync_channel(JOBS_MAX);
-        let (tell, events) = mpsc::channel(JOBS_MAX);
+        let (sender, events) = mpsc::channel(JOBS_MAX);
         let stop = Arc::clone(&self.stopping);
         let work = move || {
             for job in jobs {
                 let event = run_job(&mut *keeper, job);
                 let failed = matches!(event, JobResult::Failed(..));
                 // The receiver is gone when the server stops.
-                if tell.blocking_send(event).is_err() || failed || stop.load(Ordering::Relaxed) {
+                if sender.blocking_send(event).is_err() || failed || stop.load(Ordering::Relaxed) {
                     return;
                 }
             }
@@ -178,8 +178,8 @@ fn run_job<T>(keeper: &mut dyn SnapshotStore<T>, job: SnapshotJob<T>) -> JobResu
             ("written", written.map(|()| JobResult::Stored(slot, index)))
         }
         SnapshotJob::Done(id, chunks, keep) => {
-            let kept = keeper.finish_snapshot(id, chunks, &keep);
-            ("made durable", kept.map(|kept| JobResult::Kept(id, kept)))
+            let outcome = keeper.finish_snapshot(id, chunks, &keep);
+            ("made durable", outcome.map(|outcome| JobResult::Kept(id, outcome)))
         }
         SnapshotJob::GiveUp => (
             "given up",

@@ -136,9 +136,9 @@ mod tests {
             let (end, gate) = channel();
             let group: DiskJob<()> = Box::new(move || gate.recv().map_err(io::Error::other));
             syncer.begin(group, None).expect("a thread starts");
-            let shown = syncs.gauge_value(clock::now().plus(hour));
+            let value = syncs.gauge_value(clock::now().plus(hour));
             end.send(()).expect("the sync waits");
-            assert!(shown >= hour);
+            assert!(value >= hour);
             syncer.wait_done().await;
             assert!(matches!(syncer.take_done(), Some(Ok(None))));
             assert!(syncs.gauge_value(clock::now().plus(hour)) < hour);

@@ -30,31 +30,31 @@ use tenure_rt::{block_on, clock, spawn};
 struct Events(Arc<Mutex<Vec<String>>>);
 
 impl Events {
-    fn add(&self, what: impl Into<String>) {
+    fn add(&self, event: impl Into<String>) {
         self.0
             .lock()
             .expect("no test panics in it")
-            .push(what.into());
+            .push(event.into());
     }
 
     fn all(&self) -> Vec<String> {
         self.0.lock().expect("no test panics in it").clone()
     }
 
-    fn count(&self, what: &str) -> usize {
-        self.all().iter().filter(|event| *event == what).count()
+    fn count(&self, expected: &str) -> usize {
+        self.all().iter().filter(|event| *event == expected).count()
     }
 
-    async fn wait_for(&self, what: &str, count: usize) {
+    async fn wait_for(&self, expected: &str, count: usize) {
         let limit = Duration::from_secs(20);
         let seen = clock::timeout(limit, async {
-            while self.count(what) < count {
+            while self.count(expected) < count {
                 clock::sleep(Duration::from_millis(1)).await;
             }
         });
         assert!(
             seen.await.is_some(),
-            "no {count} x {what}: {:?}",
+            "no {count} x {expected}: {:?}",
             self.all()
         );
     }
@@ -289,23 +289,23 @@ pub(crate) fn start_with(
 ) -> Rig {
     let events = Events::default();
     let (let_sync, gate) = channel();
-    let asked_at = Arc::new(Mutex::new(clock::now()));
+    let request_time = Arc::new(Mutex::new(clock::now()));
     let node = Script {
-        asked_at: Arc::clone(&asked_at),
+        asked_at: Arc::clone(&request_time),
         events: events.clone(),
         next: RecordNo::new(0),
         asked: Vec::new(),
         halts,
         pieces: 0,
     };
-    let has_room = Arc::new(AtomicBool::new(true));
+    let has_space = Arc::new(AtomicBool::new(true));
     let is_full = Arc::new(AtomicBool::new(false));
     let is_broken = Arc::new(AtomicBool::new(false));
     let log = Disk {
         events: events.clone(),
         open: 0,
         open_max: 20,
-        has_room: Arc::clone(&has_room),
+        has_room: Arc::clone(&has_space),
         is_full: Arc::clone(&is_full),
         is_broken: Arc::clone(&is_broken),
         gate: gated.then(|| Arc::new(Mutex::new(gate))),
@@ -327,9 +327,9 @@ pub(crate) fn start_with(
 
     Rig {
         events,
-        asked_at,
+        asked_at: request_time,
         sender,
-        has_room,
+        has_room: has_space,
         is_full,
         is_broken,
         let_sync,
@@ -368,7 +368,7 @@ fn peer_messages_leave_before_the_sync_and_answers_after_it() {
         conn.try_submit(7, request()).expect("there is room");
         rig.events.wait_for("to caller", 1).await;
         let events = rig.events.all();
-        let wanted = [
+        let expected = [
             "send",
             "to peers",
             "append 1",
@@ -378,15 +378,15 @@ fn peer_messages_leave_before_the_sync_and_answers_after_it() {
             "reply 7",
             "to caller",
         ];
-        let told: Vec<&str> = events
+        let actual: Vec<&str> = events
             .iter()
             .map(String::as_str)
             .skip_while(|event| *event != "send")
-            .filter(|event| wanted.contains(event))
+            .filter(|event| expected.contains(event))
             .collect();
         // The round of the answer also flushes to the peers, without messages.
-        assert_eq!(told[..6], wanted[..6]);
-        assert_eq!(told[6], "reply 7");
+        assert_eq!(actual[..6], expected[..6]);
+        assert_eq!(actual[6], "reply 7");
         rig.sender.stop().await;
         assert!(matches!(rig.end.await, Ok(Ok(()))));
     });
@@ -403,8 +403,8 @@ fn the_clock_is_read_after_the_input_was_received() {
             let before = clock::now();
             conn.try_submit(number, request()).expect("there is room");
             rig.events.wait_for(&format!("reply {number}"), 1).await;
-            let asked_at = *rig.asked_at.lock().expect("no test panics in it");
-            assert!(asked_at >= before, "{asked_at:?}, asked for at {before:?}");
+            let request_time = *rig.asked_at.lock().expect("no test panics in it");
+            assert!(request_time >= before, "{request_time:?}, asked for at {before:?}");
         }
         rig.sender.stop().await;
         assert!(matches!(rig.end.await, Ok(Ok(()))));
@@ -420,11 +420,11 @@ fn a_peer_is_heard_between_two_pieces_of_the_log() {
         conn.try_submit(LOADING, request()).expect("there is room");
         rig.events.wait_for("loads", 1).await;
         let word = Message::CatchUp { from: Slot::new(1) };
-        let said = rig
+        let sent = rig
             .sender
             .send_peer_message(NodeId::new(2), Boot::new(1), word)
             .await;
-        said.expect("the host runs");
+        sent.expect("the host runs");
         rig.events.wait_for("loaded", 1).await;
         assert_eq!(rig.events.count("heard"), 1, "it was deaf until it had all");
     });
@@ -486,8 +486,8 @@ fn the_node_hears_of_the_room_before_it_is_asked() {
         conn.try_submit(1, request()).expect("there is room");
         rig.events.wait_for("reply 1", 1).await;
         let events = rig.events.all();
-        let place = |what: &str| events.iter().position(|event| event == what);
-        assert!(place("space Low") < place("append 1"), "{events:?}");
+        let position = |name: &str| events.iter().position(|event| event == name);
+        assert!(position("space Low") < position("append 1"), "{events:?}");
         rig.has_room.store(true, Ordering::Relaxed);
         conn.try_submit(2, request()).expect("there is room");
         rig.events.wait_for("reply 2", 1).await;
@@ -513,8 +513,8 @@ fn a_record_without_room_waits_for_room() {
         assert_eq!(rig.events.count("reply 2"), 0);
         rig.is_full.store(false, Ordering::Relaxed);
         // Any input wakes the loop. A real server gets messages of its peers all the time.
-        let told = rig.sender.report_link_state(NodeId::new(2), true).await;
-        told.expect("the host runs");
+        let reported = rig.sender.report_link_state(NodeId::new(2), true).await;
+        reported.expect("the host runs");
         rig.events.wait_for("reply 3", 1).await;
         rig.events.wait_for("space Enough", 1).await;
         assert_eq!(rig.events.count("append 2"), 1, "in their order");

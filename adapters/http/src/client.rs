@@ -72,7 +72,7 @@ impl HttpRequest<'_> {
         kind: &str,
         body: String,
     ) -> io::Result<Request<Full<Bytes>>> {
-        let is_trace = |said: &&str| TraceId::of_traceparent(said).is_some();
+        let is_trace = |text: &&str| TraceId::of_traceparent(text).is_some();
         let optional = [
             ("if-match", self.expect.map(|it| format!("\"{it}\""))),
             ("idempotency-key", self.key.map(str::to_owned)),
@@ -132,19 +132,19 @@ pub fn is_answer_lost(error: &io::Error) -> bool {
 pub async fn send_to_host(
     dialer: &Dialer,
     name: &str,
-    ask: &HttpRequest<'_>,
+    request: &HttpRequest<'_>,
 ) -> io::Result<(u16, Value)> {
     let addresses = resolve_all(name).await?;
-    let mut ask = HttpRequest {
-        sent_after: (ask.method != "GET").then_some(0),
-        ..*ask
+    let mut request = HttpRequest {
+        sent_after: (request.method != "GET").then_some(0),
+        ..*request
     };
     loop {
-        let answer = send_on_stream(connect(dialer, &addresses).await?, name, &ask).await;
+        let answer = send_on_stream(connect(dialer, &addresses).await?, name, &request).await;
         let (status, document) =
             answer.map_err(|error| io::Error::new(error.kind(), AnswerLost(error)))?;
         match document["sent_after"].as_u64() {
-            Some(index) if Some(index) > ask.sent_after => ask.sent_after = Some(index),
+            Some(index) if Some(index) > request.sent_after => request.sent_after = Some(index),
             _ => return Ok((status, document)),
         }
     }
@@ -158,9 +158,9 @@ pub async fn send_to_host(
 pub async fn send_to_address(
     dialer: &Dialer,
     (address, host): (SocketAddr, &str),
-    ask: &HttpRequest<'_>,
+    request: &HttpRequest<'_>,
 ) -> io::Result<(u16, Value)> {
-    send_on_stream(dialer.connect(address).await?, host, ask).await
+    send_on_stream(dialer.connect(address).await?, host, request).await
 }
 
 /// Connects to the first address that can be reached. A name may also have addresses that are gone,
@@ -178,10 +178,10 @@ async fn connect(dialer: &Dialer, addresses: &[SocketAddr]) -> io::Result<Stream
 pub async fn fetch_text(
     dialer: &Dialer,
     name: &str,
-    ask: &HttpRequest<'_>,
+    request: &HttpRequest<'_>,
 ) -> io::Result<(u16, String)> {
     let stream = connect(dialer, &resolve_all(name).await?).await?;
-    let mut answer = Download::start_on_stream(stream, ask.form_request(name)?).await?;
+    let mut answer = Download::start_on_stream(stream, request.form_request(name)?).await?;
     let body = answer.read_to_end().await?;
     Ok((answer.status(), String::from_utf8_lossy(&body).into_owned()))
 }
@@ -195,9 +195,9 @@ impl Download {
     /// # Errors
     ///
     /// No server answers, or the answer is not HTTP.
-    pub async fn start(dialer: &Dialer, name: &str, ask: &HttpRequest<'_>) -> io::Result<Self> {
+    pub async fn start(dialer: &Dialer, name: &str, request: &HttpRequest<'_>) -> io::Result<Self> {
         let stream = connect(dialer, &resolve_all(name).await?).await?;
-        Self::start_on_stream(stream, ask.form_request(name)?).await
+        Self::start_on_stream(stream, request.form_request(name)?).await
     }
 
     async fn start_on_stream(stream: Stream, request: Request<Full<Bytes>>) -> io::Result<Self> {
@@ -294,19 +294,19 @@ fn to_io_error(error: hyper::Error) -> io::Error {
 pub async fn post_json(
     stream: Stream,
     host: &str,
-    ask: &HttpRequest<'_>,
+    outgoing: &HttpRequest<'_>,
     json: &str,
 ) -> io::Result<u16> {
-    let request = ask.body_request(host, "application/json", json.to_owned())?;
+    let request = outgoing.body_request(host, "application/json", json.to_owned())?;
     Ok(Download::start_on_stream(stream, request).await?.status())
 }
 
 async fn send_on_stream(
     stream: Stream,
     host: &str,
-    ask: &HttpRequest<'_>,
+    request: &HttpRequest<'_>,
 ) -> io::Result<(u16, Value)> {
-    let answer = Download::start_on_stream(stream, ask.form_request(host)?).await?;
+    let answer = Download::start_on_stream(stream, request.form_request(host)?).await?;
     Ok((answer.status(), answer.read_json().await?))
 }
 
@@ -386,7 +386,7 @@ mod tests {
 
     #[test]
     fn a_change_names_what_was_seen() {
-        let ask = HttpRequest {
+        let outgoing = HttpRequest {
             method: "PATCH",
             path: "/v1/config",
             form: &[("by", "ann b")],
@@ -396,12 +396,12 @@ mod tests {
             api_key: Some("tnr_a_b"),
             sent_after: Some(9),
         };
-        let request = ask.form_request("h:1").unwrap();
+        let request = outgoing.form_request("h:1").unwrap();
         let headers = request.headers();
         assert_eq!(headers["if-match"], "\"7\"");
         assert_eq!(headers["idempotency-key"], "k-1");
         assert_eq!(headers["sent-after"], "9");
-        assert_eq!(headers["traceparent"], ask.traceparent.unwrap());
+        assert_eq!(headers["traceparent"], outgoing.traceparent.unwrap());
         assert_eq!(headers["authorization"], "Bearer tnr_a_b");
         let body = block_on(http_body_util::BodyExt::collect(request.into_body()));
         assert_eq!(body.unwrap().unwrap().to_bytes(), "by=ann%20b");

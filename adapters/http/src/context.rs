@@ -324,32 +324,32 @@ impl Context {
     pub(crate) async fn submit_change(
         &self,
         client: RetryIdentity,
-        ask: ClientRequest,
+        request: ClientRequest,
     ) -> Result<(Answer, Slot), Problem> {
-        let mut call = self.start_call(client, ask)?;
+        let mut call = self.start_call(client, request)?;
         let (answer, _, slot) = next_answer_with_token(&mut call).await?;
         Ok((answer, slot))
     }
 
     /// Sends a query.
-    pub(crate) async fn query_node(&self, ask: ClientRequest) -> Result<Reply, Problem> {
-        self.query_node_as(RetryIdentity::None, ask).await
+    pub(crate) async fn query_node(&self, request: ClientRequest) -> Result<Reply, Problem> {
+        self.query_node_as(RetryIdentity::None, request).await
     }
 
     /// Sends a query, or a request of `client` that is only to be explained.
     pub(crate) async fn query_node_as(
         &self,
         client: RetryIdentity,
-        ask: ClientRequest,
+        request: ClientRequest,
     ) -> Result<Reply, Problem> {
-        if let ClientRequest::Read(query) | ClientRequest::Stale(query) = &ask
+        if let ClientRequest::Read(query) | ClientRequest::Stale(query) = &request
             && query.is_list()
             && let Some(permit) = self.head.source.page_permit()
             && !permit.acquire().await
         {
             return Err(Problem::from_failure(&Failure::Busy));
         }
-        let mut call = self.start_call(client, ask)?;
+        let mut call = self.start_call(client, request)?;
         match call.next_reply().await {
             Ok(Reply::Failed(failure)) => Err(Problem::from_failure(&failure)),
             Ok(reply) => Ok(reply),
@@ -362,11 +362,11 @@ impl Context {
     pub(crate) fn start_call(
         &self,
         client: RetryIdentity,
-        ask: ClientRequest,
+        operation: ClientRequest,
     ) -> Result<Call<'_>, Problem> {
-        let ask = match self.explains {
-            true => explain::to_dry_run(ask),
-            false => ask,
+        let operation = match self.explains {
+            true => explain::to_dry_run(operation),
+            false => operation,
         };
         let identity = self.identity();
         let request = Request {
@@ -385,9 +385,9 @@ impl Context {
             ask: match self.unknown_zone_name() {
                 Some(zone) => ClientRequest::Elsewhere {
                     zone: zone.into(),
-                    ask: Box::new(ask),
+                    ask: Box::new(operation),
                 },
-                None => ask,
+                None => operation,
             },
         };
         let call = self.state.gateway.call(request);

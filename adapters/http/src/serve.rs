@@ -113,7 +113,7 @@ pub struct HttpServerConfig {
 ///
 /// The address is not loopback, or the server is stopping already.
 pub async fn serve(listener: Listener, served: HttpServerConfig) -> Result<(), ServeError> {
-    let (sender, places) = (served.sender, served.places);
+    let (sender, limit) = (served.sender, served.places);
     if !listener.has_tls() {
         check_address(listener.local_addr()?)?;
     }
@@ -121,7 +121,7 @@ pub async fn serve(listener: Listener, served: HttpServerConfig) -> Result<(), S
     let refused = sender.refused_connections().clone();
     // Otherwise the listener would keep the host's inbox open.
     drop(sender);
-    let max = places.max();
+    let max = limit.max();
     let state = Arc::new(AppState {
         gateway,
         config: served.config,
@@ -157,7 +157,7 @@ pub async fn serve(listener: Listener, served: HttpServerConfig) -> Result<(), S
             _ = &mut node_ends => break,
             accepted = listener.accept() => accepted,
         };
-        let Some(place) = places.try_acquire() else {
+        let Some(permit) = limit.try_acquire() else {
             refused.count(ConnectionRefusal::HttpFull);
             tracing::warn!(%from, "the limit of {max} HTTP clients is reached: refusing a new connection");
             answer_once((incoming, from), &full, for_the_rest.try_acquire());
@@ -168,7 +168,7 @@ pub async fn serve(listener: Listener, served: HttpServerConfig) -> Result<(), S
             if !handshake_and_serve(incoming, from, router).await {
                 refused.count(ConnectionRefusal::HttpGarbage);
             }
-            drop(place);
+            drop(permit);
         }));
     }
     clock::sleep(LINGER_PAUSE).await;
@@ -222,15 +222,15 @@ pub async fn serve_not_ready(
     listener: &Listener,
     mut waits: watch::Receiver<String>,
 ) -> Infallible {
-    let begun = async { waits.wait_for(|why| !why.is_empty()).await.is_ok() };
+    let begun = async { waits.wait_for(|reason| !reason.is_empty()).await.is_ok() };
     if !begun.await {
         std::future::pending::<()>().await;
     }
     let router = Router::Waiting(waits);
-    let places = ConnectionLimit::for_one_protocol(BRIEF_CONNECTIONS_MAX);
+    let limit = ConnectionLimit::for_one_protocol(BRIEF_CONNECTIONS_MAX);
     loop {
         let connected = listener.accept().await;
-        answer_once(connected, &router, places.try_acquire());
+        answer_once(connected, &router, limit.try_acquire());
     }
 }
 
@@ -239,9 +239,9 @@ pub async fn serve_not_ready(
 fn answer_once(
     (incoming, from): (Incoming, SocketAddr),
     router: &Router,
-    place: Option<ConnectionPermit>,
+    permit: Option<ConnectionPermit>,
 ) {
-    let Some(place) = place else {
+    let Some(permit) = permit else {
         return;
     };
     let router = router.clone();
@@ -269,6 +269,6 @@ fn answer_once(
         if let Some(Err(error)) = clock::timeout(BRIEF_TIMEOUT, served).await {
             tracing::debug!(%from, %error, "an HTTP connection ended");
         }
-        drop(place);
+        drop(permit);
     }));
 }

@@ -60,17 +60,17 @@ impl SuspendAwareClock {
 
 /// Reads the clocks. The whole process shares one time, so that a guard and the task that renews it
 /// agree.
-fn with_clock<T>(what: impl FnOnce(&SuspendAwareClock) -> T) -> T {
+fn with_clock<T>(read: impl FnOnce(&SuspendAwareClock) -> T) -> T {
     static LONGER: Mutex<Option<SuspendAwareClock>> = Mutex::new(None);
     if cfg!(madsim) {
         // In the simulator both clocks are the same and make no steps, and its runs share no state.
-        return what(&SuspendAwareClock::new(clock::now(), Duration::ZERO));
+        return read(&SuspendAwareClock::new(clock::now(), Duration::ZERO));
     }
     let mut longer = crate::lock(&LONGER);
     let (boot, wall) = (clock::now(), clock::since_1970());
     let longer = longer.get_or_insert_with(|| SuspendAwareClock::new(boot, wall));
     longer.advance(boot, wall);
-    what(longer)
+    read(longer)
 }
 
 /// The time by which a client relies on a lease. Only differences between two values have a

@@ -180,7 +180,7 @@ pub async fn resolve_all(name: &str) -> io::Result<Vec<SocketAddr>> {
         return Ok(vec![address]);
     }
     let address = Address::meant(name);
-    let address = address.map_err(|why| io::Error::new(io::ErrorKind::InvalidInput, why))?;
+    let address = address.map_err(|error| io::Error::new(io::ErrorKind::InvalidInput, error))?;
     resolve_address(&address).await
 }
 
@@ -289,18 +289,18 @@ impl Dialer {
     }
 
     /// Connects to the first address of `name` (`host:port`) that answers. Each address gets an
-    /// equal part of `patience`, so a silent one does not block the others. The name look-up has
+    /// equal part of `timeout`, so a silent one does not block the others. The name look-up has
     /// its own time.
     ///
     /// # Errors
     ///
     /// The host cannot be resolved in time, or none of its addresses answers. The error is that of
     /// the last address.
-    pub async fn dial(&self, name: &str, patience: Duration) -> io::Result<Stream> {
+    pub async fn dial(&self, name: &str, timeout: Duration) -> io::Result<Stream> {
         let found = clock::timeout(LOOKUP_TIMEOUT, resolve_all(name)).await;
         let timed_out = || io::Error::new(io::ErrorKind::TimedOut, "no name server answers");
         let found = found.ok_or_else(timed_out)??;
-        self.dial_any(&found, patience).await
+        self.dial_any(&found, timeout).await
     }
 
     /// Like [`Dialer::dial`], for these addresses.
@@ -311,10 +311,10 @@ impl Dialer {
     pub async fn dial_any(
         &self,
         addresses: &[SocketAddr],
-        patience: Duration,
+        timeout: Duration,
     ) -> io::Result<Stream> {
         let count = u32::try_from(addresses.len()).unwrap_or(u32::MAX);
-        let part = patience / count.max(1);
+        let part = timeout / count.max(1);
         let mut last = io::Error::from(io::ErrorKind::NotFound);
         for address in addresses {
             match clock::timeout(part, self.connect(*address)).await {

@@ -84,10 +84,10 @@ fn the_clock_counts_what_the_machine_slept() {
         .args(["--exact", name])
         .env(SLEPT, clock::now().as_nanos().to_string());
     let output = again.output().expect("it runs");
-    let said = String::from_utf8_lossy(&output.stdout);
+    let stdout = String::from_utf8_lossy(&output.stdout);
     assert!(
-        output.status.success() && said.contains("1 passed"),
-        "{said}"
+        output.status.success() && stdout.contains("1 passed"),
+        "{stdout}"
     );
 }
 
@@ -181,12 +181,12 @@ fn a_speaker_that_is_not_heard_is_stopped_at_its_limit() {
     block_on(async {
         let (a, _b) = pair().await;
         let (writer, _hearer) = duplex::split(a, limits(1000));
-        let mut said = 0;
+        let mut sent = 0;
         while writer.try_write(|out| out.extend_from_slice(&[0; 100])) {
-            said += 100;
-            assert!(said <= 1100, "the limit is {said}");
+            sent += 100;
+            assert!(sent <= 1100, "the limit is {sent}");
         }
-        assert_eq!(said, 1100, "one more than fits, and no more");
+        assert_eq!(sent, 1100, "one more than fits, and no more");
     })
     .expect("the runtime starts");
 }
@@ -208,16 +208,16 @@ fn a_peer_that_does_not_read_is_not_read_from() {
             .expect("it fits");
         let mut input = BytesMut::new();
         let limit = Duration::from_millis(50);
-        let heard = clock::timeout(limit, reader.read(&mut input)).await;
-        assert!(heard.is_none() && input.is_empty());
+        let received = clock::timeout(limit, reader.read(&mut input)).await;
+        assert!(received.is_none() && input.is_empty());
         let task = spawn(async move { reader.read(&mut input).await });
         let (mut taken, mut read) = (BytesMut::new(), 0);
         while read < much {
             taken.clear();
             read += b.read(&mut taken).await.expect("it comes");
         }
-        let heard = task.await.expect("the task lives");
-        assert_eq!(heard.expect("the connection stands"), 5);
+        let received = task.await.expect("the task lives");
+        assert_eq!(received.expect("the connection stands"), 5);
     })
     .expect("the runtime starts");
 }
@@ -232,18 +232,18 @@ fn the_first_address_of_a_name_at_which_a_server_answers_is_taken() {
         drop(gone);
         let listener = Listener::bind(any).await.expect("a port is free");
         let there = listener.local_addr().expect("it is bound");
-        let patience = Duration::from_secs(20);
-        let dialed = Dialer::PLAIN.dial_any(&[unused, there], patience).await;
+        let timeout = Duration::from_secs(20);
+        let dialed = Dialer::PLAIN.dial_any(&[unused, there], timeout).await;
         let _dialed = dialed.expect("a server listens at the second");
-        let accepted = clock::timeout(patience, listener.accept()).await;
+        let accepted = clock::timeout(timeout, listener.accept()).await;
         assert!(accepted.is_some(), "the connection goes to the second");
-        assert!(Dialer::PLAIN.dial_any(&[unused], patience).await.is_err());
-        assert!(Dialer::PLAIN.dial_any(&[], patience).await.is_err());
+        assert!(Dialer::PLAIN.dial_any(&[unused], timeout).await.is_err());
+        assert!(Dialer::PLAIN.dial_any(&[], timeout).await.is_err());
         let named = Dialer::PLAIN
-            .dial(&format!("localhost:{}", there.port()), patience)
+            .dial(&format!("localhost:{}", there.port()), timeout)
             .await;
         assert!(named.is_ok(), "also if localhost is ::1 first");
-        assert!(Dialer::PLAIN.dial("no-port", patience).await.is_err());
+        assert!(Dialer::PLAIN.dial("no-port", timeout).await.is_err());
     })
     .expect("the runtime starts");
 }

@@ -98,8 +98,8 @@ struct CertificateSelector {
 impl ResolvesServerCert for CertificateSelector {
     fn resolve(&self, hello: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
         let is_ours = hello.server_name() == Some(CertificateRole::Server.host_name());
-        let given = self.given.server_cert().filter(|_| !is_ours);
-        Some(given.unwrap_or_else(|| self.own.0.current()))
+        let operator_cert = self.given.server_cert().filter(|_| !is_ours);
+        Some(operator_cert.unwrap_or_else(|| self.own.0.current()))
     }
 }
 
@@ -134,9 +134,9 @@ pub struct TlsAcceptor {
 }
 
 impl TlsAcceptor {
-    /// For a port of this server. `given` contains the certificates that an operator provided
+    /// For a port of this server. `operator_certs` contains the certificates that an operator provided
     /// besides the server's own.
-    pub fn new(server: &LocalCertificate, given: &OperatorCerts, port: Port) -> Self {
+    pub fn new(server: &LocalCertificate, operator_certs: &OperatorCerts, port: Port) -> Self {
         let authorities = server.0.authorities.clone();
         let clients = ClientVerifier {
             believed: TrustedAuthorities::Own(authorities.clone()),
@@ -148,7 +148,7 @@ impl TlsAcceptor {
             .with_client_cert_verifier(Arc::new(clients));
         let mut config = config.with_cert_resolver(Arc::new(CertificateSelector {
             own: server.clone(),
-            given: given.clone(),
+            given: operator_certs.clone(),
         }));
         // Resuming a session saves little, and its state would have to be stored.
         config.session_storage = Arc::new(NoServerSessionStorage {});
@@ -160,7 +160,7 @@ impl TlsAcceptor {
             config: Arc::new(config),
             checker: CertificateChecker {
                 authorities,
-                given: given.clone(),
+                given: operator_certs.clone(),
             },
             port,
             allows_plain_http: false,
@@ -216,9 +216,9 @@ impl Connector {
     pub fn for_local_cluster(me: &LocalCertificate) -> Self {
         let authorities = me.0.authorities.clone();
         let config = Self::config_builder(TrustedAuthorities::Own(authorities.clone()));
-        let given = OperatorCerts::default();
+        let operator_certs = OperatorCerts::default();
         Self {
-            checker: Some(CertificateChecker { authorities, given }),
+            checker: Some(CertificateChecker { authorities, given: operator_certs }),
             ..Self::from_config(config.with_client_cert_resolver(Arc::new(me.clone())))
         }
     }
@@ -253,13 +253,13 @@ impl Connector {
     }
 
     fn config_builder(
-        believed: TrustedAuthorities,
+        trusted: TrustedAuthorities,
     ) -> ConfigBuilder<ClientConfig, WantsClientCert> {
         ClientConfig::builder_with_provider(Arc::clone(crypto_provider()))
             .with_protocol_versions(&[&version::TLS13])
             .expect("the algorithms are those of TLS 1.3")
             .dangerous() // rustls's name for a custom verifier
-            .with_custom_certificate_verifier(Arc::new(ServerVerifier(believed)))
+            .with_custom_certificate_verifier(Arc::new(ServerVerifier(trusted)))
     }
 
     fn from_config(mut config: ClientConfig) -> Self {
@@ -290,19 +290,19 @@ pub(crate) fn is_peer_without_tls(error: &io::Error) -> bool {
 }
 
 fn has_message(error: &io::Error, text: &str) -> bool {
-    error.get_ref().is_some_and(|why| why.to_string() == text)
+    error.get_ref().is_some_and(|inner| inner.to_string() == text)
 }
 
 /// The error of a failed handshake, with a text that helps an operator.
 fn handshake_error(error: &rustls::Error) -> io::Error {
     use rustls::{AlertDescription, CertificateError, Error, InvalidMessage};
-    let what = match error {
+    let message = match error {
         Error::InvalidMessage(InvalidMessage::InvalidContentType) => NO_TLS,
         Error::InvalidCertificate(CertificateError::UnknownIssuer)
         | Error::AlertReceived(AlertDescription::UnknownCA) => FOREIGN,
         _ => return io::Error::new(io::ErrorKind::InvalidData, error.to_string()),
     };
-    io::Error::new(io::ErrorKind::InvalidData, what)
+    io::Error::new(io::ErrorKind::InvalidData, message)
 }
 
 #[cfg(all(test, not(madsim)))]

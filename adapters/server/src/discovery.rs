@@ -36,10 +36,10 @@ pub(crate) async fn discover_members(
 async fn query_peer_addresses(dialer: &Dialer, name: &str, finder: &DiscoveryHandle) {
     let found = clock::timeout(REQUEST_TIMEOUT, resolve_all(name)).await;
     for address in found.and_then(Result::ok).unwrap_or_default() {
-        let ask = HttpRequest::get("/v1/server");
+        let request = HttpRequest::get("/v1/server");
         let answer = clock::timeout(
             REQUEST_TIMEOUT,
-            send_to_address(dialer, (address, name), &ask),
+            send_to_address(dialer, (address, name), &request),
         );
         let Some(Ok((200, server))) = answer.await else {
             continue;

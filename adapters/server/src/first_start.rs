@@ -181,8 +181,8 @@ async fn bootstrap_with_peers(
     let dir = &settings.data;
     tenure_disk::create_private_folder(dir)?;
     let lock = DirectoryLock::take(dir)?;
-    let kept = bootstrap_file::load(dir)?;
-    let bootstrap = Bootstrap::begin(config.clone(), kept, random_incarnation()?)?;
+    let stored = bootstrap_file::load(dir)?;
+    let bootstrap = Bootstrap::begin(config.clone(), stored, random_incarnation()?)?;
     let incarnation = bootstrap.record().incarnation;
     let keep = |record: &_| bootstrap_file::store_record(dir, record);
     let founders = select! { biased;

@@ -39,10 +39,10 @@ impl HttpListener {
         address: SocketAddr,
         folder: Option<CertificateFolder>,
     ) -> io::Result<Self> {
-        let (tell, listens) = oneshot::channel();
-        let (serve, what) = oneshot::channel();
+        let (bound_tx, listens) = oneshot::channel();
+        let (serve, tasks) = oneshot::channel();
         let (greets, greeting) = watch::channel(None);
-        let (waits, why) = watch::channel(String::new());
+        let (waits, reason) = watch::channel(String::new());
         let (end, ended) = oneshot::channel();
         std::thread::Builder::new()
             .name("http".to_owned())
@@ -51,7 +51,7 @@ impl HttpListener {
                     if let Some(folder) = folder {
                         drop(spawn(folder.watch_files()));
                     }
-                    run_http_thread(address, tell, (greeting, what), why).await
+                    run_http_thread(address, bound_tx, (greeting, tasks), reason).await
                 });
                 if let Ok(Err(error)) | Err(error) = served {
                     tracing::error!(%error, "the HTTP server has stopped");
@@ -101,17 +101,17 @@ impl HttpThread {
 
 async fn run_http_thread(
     address: SocketAddr,
-    tell: oneshot::Sender<io::Result<()>>,
-    (mut greeting, what): (watch::Receiver<HandshakeMode>, oneshot::Receiver<HttpTasks>),
-    why: watch::Receiver<String>,
+    bound_tx: oneshot::Sender<io::Result<()>>,
+    (mut greeting, tasks): (watch::Receiver<HandshakeMode>, oneshot::Receiver<HttpTasks>),
+    reason: watch::Receiver<String>,
 ) -> io::Result<()> {
-    let (told, listener) = match Listener::bind(address).await {
-        Ok(listener) => (tell.send(Ok(())), Some(listener)),
-        Err(error) => (tell.send(Err(error)), None),
+    let (sent, listener) = match Listener::bind(address).await {
+        Ok(listener) => (bound_tx.send(Ok(())), Some(listener)),
+        Err(error) => (bound_tx.send(Err(error)), None),
     };
     // Without a listener there is nothing to do. The same applies if the caller has gone away
     // meanwhile.
-    let (Some(listener), Ok(())) = (listener, told) else {
+    let (Some(listener), Ok(())) = (listener, sent) else {
         return Ok(());
     };
     let known = greeting.wait_for(Option::is_some).await;
@@ -120,8 +120,8 @@ async fn run_http_thread(
     };
     let listener = listener.with_tls(acceptor.flatten());
     let served = select! { biased;
-        served = what => served,
-        never = tenure_http::serve_not_ready(&listener, why) => match never {},
+        served = tasks => served,
+        never = tenure_http::serve_not_ready(&listener, reason) => match never {},
     };
     let Ok((served, rotation)) = served else {
         return Ok(());

@@ -107,7 +107,7 @@ pub(crate) async fn join(
         ("location", &member.location),
         ("level", &level),
     ];
-    let ask = HttpRequest {
+    let request = HttpRequest {
         method: "POST",
         form: &form,
         ..HttpRequest::get("/v1/members:join")
@@ -115,7 +115,7 @@ pub(crate) async fn join(
     let until = clock::now().plus(JOIN_TIMEOUT);
     let mut backoff = BACKOFF_MIN;
     loop {
-        let last = match try_all_addresses(&dialer, how, &ask, key_id.as_deref()).await? {
+        let last = match try_all_addresses(&dialer, how, &request, key_id.as_deref()).await? {
             Ok(joined) if ours.is_some() || joined.token_key.is_some() => return Ok(joined),
             Ok(JoinResponse { waits: false, .. }) => return Err(JoinError::NoKey),
             Ok(JoinResponse { node, .. }) => {
@@ -148,13 +148,13 @@ fn credential_field(proof: &JoinCredential) -> Result<(&'static str, String), Jo
 pub fn read_invitation(path: &Path) -> Result<String, JoinError> {
     let secret = read_secret_file(path).and_then(|text| {
         let secret = trim_pasted(&text);
-        let what = match secret.is_empty() {
+        let message = match secret.is_empty() {
             true => "it is empty: write the output of `tenure member invite` into it",
             false => {
                 "not an invitation: `tenure member invite` prints one, which has 64 hex digits"
             }
         };
-        let invitation = Invitation::parse(secret).ok_or_else(|| io::Error::other(what))?;
+        let invitation = Invitation::parse(secret).ok_or_else(|| io::Error::other(message))?;
         Ok(invitation.digits().to_owned())
     });
     secret.map_err(|error| JoinError::Token(path.to_owned(), error))
@@ -164,7 +164,7 @@ pub fn read_invitation(path: &Path) -> Result<String, JoinError> {
 async fn try_all_addresses(
     dialer: &Dialer,
     how: &Join,
-    ask: &HttpRequest<'_>,
+    request: &HttpRequest<'_>,
     key_id: Option<&str>,
 ) -> Result<Result<JoinResponse, String>, JoinError> {
     let mut last = String::new();
@@ -183,7 +183,7 @@ async fn try_all_addresses(
                     return Err(JoinError::OtherKey(address));
                 }
             }
-            let answer = send_join_request(dialer, (address, name), ask);
+            let answer = send_join_request(dialer, (address, name), request);
             let answer = clock::timeout(ANSWER_TIMEOUT, answer);
             last = match answer.await {
                 Some(Ok((200, body))) => match parse_response(&body) {
@@ -207,12 +207,12 @@ async fn try_all_addresses(
 async fn send_join_request(
     dialer: &Dialer,
     at: (SocketAddr, &str),
-    ask: &HttpRequest<'_>,
+    request: &HttpRequest<'_>,
 ) -> io::Result<(u16, Value)> {
-    let (status, body) = send_to_address(dialer, at, ask).await?;
-    match ask.form.split_last() {
+    let (status, body) = send_to_address(dialer, at, request).await?;
+    match request.form.split_last() {
         Some(((last, _), form)) if body["code"] == "unknown-field" && body["field"] == *last => {
-            send_to_address(dialer, at, &HttpRequest { form, ..*ask }).await
+            send_to_address(dialer, at, &HttpRequest { form, ..*request }).await
         }
         _ => Ok((status, body)),
     }
@@ -225,11 +225,11 @@ fn classify_refusal(
     status: u16,
     problem: &Value,
 ) -> Result<String, JoinError> {
-    let said = |field: &str| problem[field].as_str().unwrap_or_default();
-    let why = format!("{} ({})", said("detail"), said("code"));
+    let text = |field: &str| problem[field].as_str().unwrap_or_default();
+    let reason = format!("{} ({})", text("detail"), text("code"));
     match status {
-        429 | 500.. => Ok(format!("{address}: {why}")),
-        _ => Err(JoinError::Refused(address, why)),
+        429 | 500.. => Ok(format!("{address}: {reason}")),
+        _ => Err(JoinError::Refused(address, reason)),
     }
 }
 
@@ -307,8 +307,8 @@ mod tests {
     fn only_a_refusal_for_good_ends_the_asking() {
         let address = "127.0.0.1:7600".parse().expect("it is an address");
         let problem = json!({"code": "no-quorum", "detail": "no quorum serves"});
-        let said = classify_refusal(address, 503, &problem).expect("another one may");
-        assert_eq!(said, "127.0.0.1:7600: no quorum serves (no-quorum)");
+        let reason = classify_refusal(address, 503, &problem).expect("another one may");
+        assert_eq!(reason, "127.0.0.1:7600: no quorum serves (no-quorum)");
         assert!(
             classify_refusal(address, 429, &problem).is_ok()
                 && classify_refusal(address, 500, &problem).is_ok()

@@ -33,16 +33,16 @@ impl TimedMesh {
             mesh,
             pinged_at: Arc::clone(&pinged_at),
         };
-        let shown = Mutex::new(Vec::new());
+        let exported = Mutex::new(Vec::new());
         register_on_scrape(registry, vec![Box::new(gauges.clone())], move || {
-            let (config, mut shown) = (config.current(), lock(&shown));
+            let (config, mut exported) = (config.current(), lock(&exported));
             let members: Vec<NodeId> = config.members().iter().map(|it| it.node).collect();
             // A reset at each scrape would hide the series from a concurrent one.
-            if *shown != members {
+            if *exported != members {
                 gauges.reset();
-                *shown = members;
+                *exported = members;
             }
-            for node in &*shown {
+            for node in &*exported {
                 let last = lock(&pinged_at).get(node).copied().unwrap_or(started_at);
                 let silence = match *node == config.me() {
                     true => 0.0,

@@ -32,7 +32,7 @@ impl ServerTls {
         secrets: &Secrets,
         member: &Member,
         speaks_tls: bool,
-        given: OperatorCerts,
+        operator_certs: OperatorCerts,
     ) -> Result<Self, IssueError> {
         let authorities = Authorities::from_secrets(secrets)?;
         let addresses = [&member.http, &member.client, &member.peer];
@@ -40,11 +40,11 @@ impl ServerTls {
         // Certificates encode other letters differently, and Tenure's own clients do not check the
         // host name.
         let hosts = hosts.into_iter().flatten().filter(|host| host.is_ascii());
-        let hosts = hosts.chain(given.host_names()).collect();
+        let hosts = hosts.chain(operator_certs.host_names()).collect();
         Ok(Self {
             server: LocalCertificate::for_server(&authorities, hosts)?,
             authorities,
-            given,
+            given: operator_certs,
             speaks_tls,
             requires_keys: false,
         })
@@ -94,12 +94,12 @@ impl ServerTls {
             true => (self.authorities.signing_id(), self.authorities.pem()),
             false => (self.authorities.oldest_id(), self.authorities.oldest_pem()),
         };
-        let told = || ClusterTlsInfo {
+        let tls_info = || ClusterTlsInfo {
             certificate: certificate.into(),
             authority: self.authorities.oldest_id().to_string().into(),
             token_key: is_only.then(|| token_key::to_file_text(secrets).into()),
         };
-        let secure = self.speaks_tls.then(told);
+        let secure = self.speaks_tls.then(tls_info);
         let mut keyring = Keyring::new(secrets, named.to_string().into(), secure);
         keyring.signer = self.authorities.signing_id().to_string().into();
         keyring

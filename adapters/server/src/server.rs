@@ -267,10 +267,10 @@ fn serve_native_clients(
     listener: Listener,
     config: &PublishedConfig,
     sender: &NodeSender,
-    places: ConnectionLimit,
+    limit: ConnectionLimit,
 ) {
     if config.current().takes_clients() {
-        let serving = native::serve(listener, config.clone(), sender.clone(), places);
+        let serving = native::serve(listener, config.clone(), sender.clone(), limit);
         drop(spawn(serving));
     }
 }
@@ -292,13 +292,13 @@ async fn check_key_with_peers(
 fn build_metrics(
     settings: &Settings,
     sender: &NodeSender,
-    given: &OperatorCerts,
+    certs: &OperatorCerts,
 ) -> (Registry, Metrics) {
     let registry = Registry::new();
     disk_usage::register_metrics(&registry, settings.data.clone());
     register(&registry, Ok(stderr_writer::LEFT_OUT.clone()));
     register(&registry, Ok(notify::POSTED.clone()));
-    cert_folder::register_expiry_metric(&registry, given.clone());
+    cert_folder::register_expiry_metric(&registry, certs.clone());
     sender.refused_connections().register(&registry);
     let metrics = Metrics::new(&registry);
     (registry, metrics)
@@ -350,9 +350,9 @@ impl Listeners {
         if remote != 0 && remote != found.len() {
             return Err(StartError::Mixed);
         }
-        let given = OperatorCerts::with_names(settings.names.clone());
+        let operator_certs = OperatorCerts::with_names(settings.names.clone());
         let folder = settings.certificates.as_deref();
-        let folder = folder.map(|path| CertificateFolder::open(path, &given, settings.look_every));
+        let folder = folder.map(|path| CertificateFolder::open(path, &operator_certs, settings.look_every));
         let folder = folder.transpose()?;
         let has_tls = remote != 0 || settings.tls || settings.require_keys;
         if let Some(folder) = folder.as_ref().filter(|_| !has_tls) {
@@ -363,7 +363,7 @@ impl Listeners {
             clients: listen(clients, Listener::bind).await?,
             web: listen(http, |address| HttpListener::listen(address, folder)).await?,
             has_tls,
-            given,
+            given: operator_certs,
         })
     }
 
@@ -408,19 +408,19 @@ impl Listeners {
     }
 }
 
-/// The purpose `what`, with the address at which this server must listen so that others reach it at
+/// The purpose `purpose`, with the address at which this server must listen so that others reach it at
 /// `address`.
 async fn resolve_listen_address(
-    what: &'static str,
+    purpose: &'static str,
     address: &str,
     bind: Option<IpAddr>,
 ) -> Result<(&'static str, SocketAddr), StartError> {
     let meant = Address::meant(address).ok();
     if let (Some(ip), Some(port)) = (bind, meant.as_ref().map(Address::port)) {
-        return Ok((what, SocketAddr::new(ip, port)));
+        return Ok((purpose, SocketAddr::new(ip, port)));
     }
     let found = resolve(address).await.map_err(|error| StartError::Listen {
-        what,
+        what: purpose,
         address: address.to_owned(),
         error,
     })?;
@@ -430,20 +430,20 @@ async fn resolve_listen_address(
         && host.trim_matches(['[', ']']).parse::<IpAddr>().is_err()
     {
         tracing::warn!(
-            "{host} resolves to {}, which only this machine can reach: there is no TLS for {what}. To serve other machines, use \
+            "{host} resolves to {}, which only this machine can reach: there is no TLS for {purpose}. To serve other machines, use \
              --listen IP:PORT --advertise {host}",
             found.ip()
         );
     }
-    Ok((what, found))
+    Ok((purpose, found))
 }
 
 async fn listen<T, F: Future<Output = io::Result<T>>>(
-    (what, address): (&'static str, SocketAddr),
+    (purpose, address): (&'static str, SocketAddr),
     bind: impl FnOnce(SocketAddr) -> F,
 ) -> Result<T, StartError> {
     bind(address).await.map_err(|error| StartError::Listen {
-        what,
+        what: purpose,
         address: address.to_string(),
         error,
     })

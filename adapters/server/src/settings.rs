@@ -51,8 +51,8 @@ const RELOAD_EVERY: Duration = Duration::from_secs(10);
 pub struct SettingsError(String);
 
 impl SettingsError {
-    fn new(path: &Path, what: impl Display) -> Self {
-        Self(format!("{}: {what}", path.display()))
+    fn new(path: &Path, message: impl Display) -> Self {
+        Self(format!("{}: {message}", path.display()))
     }
 }
 
@@ -144,7 +144,7 @@ impl Settings {
         let file: SettingsFile =
             toml::from_str(text).map_err(|error| parse_error(&error, text, path))?;
         let settings = file.to_settings(path.parent().unwrap_or(Path::new(".")));
-        settings.map_err(|what| SettingsError::new(path, what))
+        settings.map_err(|message| SettingsError::new(path, message))
     }
 
     /// Settings with the default of each further field.
@@ -369,7 +369,7 @@ impl SettingsFile {
             settings.certificates = Some(resolve_path_field(folder, "tls", tls)?);
         }
         for name in self.names.iter().flatten() {
-            let host = parse_host_name(name).map_err(|why| format!("`names`: {name:?}: {why}"))?;
+            let host = parse_host_name(name).map_err(|reason| format!("`names`: {name:?}: {reason}"))?;
             settings.names.push(host);
         }
         let webhook = self.notify.as_ref().map(|notify| notify.to_webhook(folder));
@@ -424,8 +424,8 @@ impl SettingsFile {
                     "member `{id}`: its name must be its id, a number from 1"
                 ));
             };
-            let place = format!("member {id}");
-            members.push(listed.to_member(NodeId::new(number), &place)?);
+            let section = format!("member {id}");
+            members.push(listed.to_member(NodeId::new(number), &section)?);
         }
         let mut peers = BTreeSet::new();
         if let Some(twice) = members.iter().find(|member| !peers.insert(&member.peer)) {
@@ -467,8 +467,8 @@ impl JoinFile {
 }
 
 impl Listed {
-    fn to_member(&self, node: NodeId, place: &str) -> Result<Member, String> {
-        self.check_addresses(place)?;
+    fn to_member(&self, node: NodeId, section: &str) -> Result<Member, String> {
+        self.check_addresses(section)?;
         Ok(Member {
             node,
             peer: self.peer.clone(),
@@ -482,7 +482,7 @@ impl Listed {
     /// Checks that every address has a host and a port. Host names are not resolved here. A server
     /// resolves its own when it listens, and others when it connects. So an unknown name of another
     /// member stops no server.
-    fn check_addresses(&self, place: &str) -> Result<(), String> {
+    fn check_addresses(&self, section: &str) -> Result<(), String> {
         let addresses = [
             ("peer", &self.peer),
             ("client", &self.client),
@@ -490,10 +490,10 @@ impl Listed {
         ];
         let mut seen: Vec<(&str, Address)> = Vec::new();
         for (name, text) in addresses {
-            let address = parse_address_field(place, name, text)?;
+            let address = parse_address_field(section, name, text)?;
             if let Some((other, _)) = seen.iter().find(|(_, other)| *other == address) {
                 return Err(format!(
-                    "{place}: `{other}` and `{name}` are both {address}"
+                    "{section}: `{other}` and `{name}` are both {address}"
                 ));
             }
             seen.push((name, address));
@@ -521,11 +521,11 @@ fn check_reachable(member: &Member, bind: Option<IpAddr>) -> Result<(), String> 
     }
 }
 
-/// Reads the address in the field `name` of the part `place` of the file.
-fn parse_address_field(place: &str, name: &str, text: &str) -> Result<Address, String> {
+/// Reads the address in the field `name` of the part `section` of the file.
+fn parse_address_field(section: &str, name: &str, text: &str) -> Result<Address, String> {
     Address::parse(text).map_err(|error| {
-        let what = format!("`{name} = \"{text}\"` is not an address such as \"127.0.0.1:7600\"");
-        format!("{place}: {what}: {error}")
+        let message = format!("`{name} = \"{text}\"` is not an address such as \"127.0.0.1:7600\"");
+        format!("{section}: {message}: {error}")
     })
 }
 

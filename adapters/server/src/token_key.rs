@@ -134,10 +134,10 @@ pub(crate) fn signing_key_id(name: &str) -> &str {
 /// the keys that sign receipts, which are derived from the token keys. If the server's certificate
 /// belongs to an unknown authority, the ID is empty.
 pub async fn fetch_key_id(dialer: &Dialer, address: SocketAddr, name: &str) -> Option<String> {
-    let ask = HttpRequest::get("/.well-known/jwks.json");
+    let request = HttpRequest::get("/.well-known/jwks.json");
     let answer = clock::timeout(
         ANSWER_TIMEOUT,
-        send_to_address(dialer, (address, name), &ask),
+        send_to_address(dialer, (address, name), &request),
     );
     let (status, keys) = match answer.await? {
         Err(error) if is_other_cluster(&error) => return Some(String::new()),
@@ -168,8 +168,8 @@ fn random_key() -> io::Result<[u8; 32]> {
 
 /// A name for a file that is not complete.
 fn temp_path(path: &Path) -> io::Result<PathBuf> {
-    let drawn = getrandom::u64()?;
-    Ok(path.with_added_extension(format!("{drawn:016x}.new")))
+    let suffix = getrandom::u64()?;
+    Ok(path.with_added_extension(format!("{suffix:016x}.new")))
 }
 
 fn store_atomically(path: &Path, secrets: &Secrets) -> io::Result<()> {
@@ -188,8 +188,8 @@ fn store_atomically(path: &Path, secrets: &Secrets) -> io::Result<()> {
 /// The file exists already, or cannot be written.
 pub(crate) fn store_key(path: &Path, secrets: &Secrets) -> Result<(), TokenKeyError> {
     let folder = path.parent().map_or(Ok(()), create_private_folder);
-    let kept = folder.and_then(|()| store_atomically(path, secrets));
-    kept.map_err(io_error(path))
+    let stored = folder.and_then(|()| store_atomically(path, secrets));
+    stored.map_err(io_error(path))
 }
 
 /// The content of a file with these secrets.
@@ -362,10 +362,10 @@ fn remove_unfinished(path: &Path) -> io::Result<()> {
     for entry in fs::read_dir(folder)? {
         let found = entry?.path();
         let stem = Path::new(found.file_stem().unwrap_or_default());
-        let drawn = stem.extension().and_then(OsStr::to_str);
+        let suffix = stem.extension().and_then(OsStr::to_str);
         if found.extension() == Some(OsStr::new("new"))
             && stem.file_stem() == Some(name)
-            && drawn.and_then(from_hex::<8>).is_some()
+            && suffix.and_then(from_hex::<8>).is_some()
         {
             fs::remove_file(found)?;
         }

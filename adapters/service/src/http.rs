@@ -93,8 +93,8 @@ impl Http {
             .and_then(|rest| rest.split_once('_'));
         let halves = halves.filter(|(secret, _)| is_plain(secret));
         let dialer = halves.and_then(|(_, authority)| Dialer::trusting(authority));
-        let why = "this is not an API key: use one that `tenure user add` printed";
-        self.dialer = dialer.ok_or_else(|| Error::Invalid(why.to_owned()))?;
+        let message = "this is not an API key: use one that `tenure user add` printed";
+        self.dialer = dialer.ok_or_else(|| Error::Invalid(message.to_owned()))?;
         self.api_key = Some(ApiKey(api_key.into()));
         Ok(self)
     }
@@ -135,13 +135,13 @@ impl Http {
     /// did not does not change that outcome.
     async fn send_with_failover(
         &self,
-        ask: HttpRequest<'_>,
-        patience: Duration,
+        request: HttpRequest<'_>,
+        timeout: Duration,
     ) -> Result<Value, Error> {
         let api_key = self.api_key.as_ref().map(|key| &*key.0);
-        let ask = HttpRequest { api_key, ..ask };
-        let until = clock::now().plus(patience);
-        let (mut outcome, mut why) = (Outcome::NotApplied, "no server answered in time".to_owned());
+        let request = HttpRequest { api_key, ..request };
+        let until = clock::now().plus(timeout);
+        let (mut outcome, mut reason) = (Outcome::NotApplied, "no server answered in time".to_owned());
         for attempt in 1.. {
             let at = self.at.load(Ordering::Relaxed) % self.servers.len();
             let left = until.since(clock::now());
@@ -149,7 +149,7 @@ impl Http {
                 break;
             }
             // Boxed, since callers keep many of these calls in one future.
-            let answer = Box::pin(send_while_ready(&self.dialer, &self.servers[at], &ask));
+            let answer = Box::pin(send_while_ready(&self.dialer, &self.servers[at], &request));
             let answer = clock::timeout(left, answer).await;
             match answer {
                 Some(Ok((200, document))) => return Ok(document),
@@ -160,14 +160,14 @@ impl Http {
                 }
                 Some(Ok((_, problem))) => match problem_to_error(&problem) {
                     Error::Unavailable { outcome: of, text } => {
-                        why = text;
+                        reason = text;
                         if of != Outcome::NotApplied {
                             outcome = of;
                         }
                     }
                     error => return Err(error),
                 },
-                Some(Err(error)) => (outcome, why) = (Outcome::Unknown, error.to_string()),
+                Some(Err(error)) => (outcome, reason) = (Outcome::Unknown, error.to_string()),
                 None => {
                     outcome = Outcome::Unknown;
                     break;
@@ -178,7 +178,7 @@ impl Http {
                 clock::sleep_until(clock::now().plus(PAUSE).min(until)).await;
             }
         }
-        Err(unavailable(outcome, &why))
+        Err(unavailable(outcome, &reason))
     }
 
     /// The position after the events of a lock so far. With `since`, first waits for an event after
@@ -201,11 +201,11 @@ impl Http {
 async fn send_while_ready(
     dialer: &Dialer,
     server: &str,
-    ask: &HttpRequest<'_>,
+    request: &HttpRequest<'_>,
 ) -> io::Result<(u16, Value)> {
     select! {
         biased;
-        answer = send_to_host(dialer, server, ask) => answer,
+        answer = send_to_host(dialer, server, request) => answer,
         () = wait_until_not_ready(dialer, server) => Err(io::Error::other("the server does not answer")),
     }
 }
@@ -216,8 +216,8 @@ async fn wait_until_not_ready(dialer: &Dialer, server: &str) {
     loop {
         clock::sleep(pause).await;
         let ready = HttpRequest::get("/readyz");
-        let said = clock::timeout(READY_TIMEOUT, send_to_host(dialer, server, &ready)).await;
-        let serves = match said {
+        let response = clock::timeout(READY_TIMEOUT, send_to_host(dialer, server, &ready)).await;
+        let serves = match response {
             Some(Ok((200, _))) => true,
             // The server has a quorum and refuses only new work. It goes on with requests that it
             // has taken.
@@ -261,10 +261,10 @@ impl LockService for Http {
             form.push(("mode", claim.mode.name()));
         }
         let (path, key) = (lock_path(&claim.key), new_idempotency_key()?);
-        let mut ask = build_request("POST", &path, &form);
-        ask.key = Some(&key);
+        let mut request = build_request("POST", &path, &form);
+        request.key = Some(&key);
         let document = self
-            .send_with_failover(ask, TIMEOUT.saturating_add(claim.wait))
+            .send_with_failover(request, TIMEOUT.saturating_add(claim.wait))
             .await?;
         let token = document["token"].as_str().and_then(TokenText::parse);
         let token = token.ok_or_else(unexpected_answer)?;
@@ -350,8 +350,8 @@ fn lock_path(key: &Key) -> String {
 /// A unique key for a request.
 fn new_idempotency_key() -> Result<String, Error> {
     let half = || {
-        let drawn = getrandom::u64();
-        drawn.map_err(|error| unavailable(Outcome::NotApplied, &error.to_string()))
+        let random = getrandom::u64();
+        random.map_err(|error| unavailable(Outcome::NotApplied, &error.to_string()))
     };
     Ok(format!("{:016x}{:016x}", half()?, half()?))
 }

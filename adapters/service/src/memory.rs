@@ -92,7 +92,7 @@ impl Memory {
     fn execute(&self, operation: Operation, ended: Option<AnswerSender>) -> Result<Answer, Error> {
         let decided = self.state().execute(operation, ended);
         self.notify_watchers();
-        decided.map_err(|what| Error::Invalid(what.to_owned()))
+        decided.map_err(|reason| Error::Invalid(reason.to_owned()))
     }
 
     /// Checks that a proof belongs to its grant, and signs it if this service has a key.
@@ -117,13 +117,13 @@ impl Memory {
 
 impl LockService for Memory {
     async fn acquire(&self, claim: Claim) -> Result<Held, Error> {
-        let invalid = |why: &dyn fmt::Display| Error::Invalid(why.to_string());
+        let invalid = |reason: &dyn fmt::Display| Error::Invalid(reason.to_string());
         let keys = if claim.overlaps {
-            claim.key.each_pair().map_err(|why| invalid(&why))?
+            claim.key.each_pair().map_err(|reason| invalid(&reason))?
         } else {
             vec![claim.key]
         };
-        let parts = LockSet::alike(keys, claim.mode).map_err(|why| invalid(&why))?;
+        let parts = LockSet::alike(keys, claim.mode).map_err(|reason| invalid(&reason))?;
         let acquire = Acquire {
             wait_ms: millis(claim.wait),
             holder: Bytes::from(claim.holder),

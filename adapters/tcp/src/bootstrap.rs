@@ -157,17 +157,17 @@ impl BootstrapState {
     async fn poll_members(&self) -> Result<BootstrapPoll, BootstrapError> {
         let bootstrap = lock(&self.bootstrap).clone();
         let config = bootstrap.config();
-        let ask = |peer| {
+        let start_poll = |peer| {
             let member = config.shared().member(peer);
             let address = member.map_or_else(String::new, |member| member.peer.clone());
             let request = bootstrap.message_for(peer);
-            let asking = poll_member(self.dialer.clone(), address.clone(), request);
-            (peer, address, spawn(asking))
+            let poll = poll_member(self.dialer.clone(), address.clone(), request);
+            (peer, address, spawn(poll))
         };
-        let asked: Vec<_> = config.peers().map(ask).collect();
+        let polls: Vec<_> = config.peers().map(start_poll).collect();
         let mut round = BootstrapPoll::default();
-        for (node, address, asking) in asked {
-            match asking.await {
+        for (node, address, poll) in polls {
+            match poll.await {
                 Ok(Ok(message)) => {
                     lock(&self.bootstrap).on_message(&message);
                     round.answers.insert(node, message);
@@ -181,8 +181,8 @@ impl BootstrapState {
                     });
                 }
                 Ok(Err(LinkError::Unwelcome { refusal, .. })) => {
-                    let why = format!("the server at that address refuses this one: {refusal}");
-                    round.refusals.insert(node, why);
+                    let reason = format!("the server at that address refuses this one: {refusal}");
+                    round.refusals.insert(node, reason);
                 }
                 Ok(Err(LinkError::Io(error))) if is_other_cluster(&error) => {
                     round.refusals.insert(node, error.to_string());
@@ -199,13 +199,13 @@ impl BootstrapState {
         let mut strangers = UnidentifiedConnections::default();
         loop {
             let (incoming, from) = listener.accept().await;
-            let (place, was_full) = strangers.admit();
+            let (permit, was_full) = strangers.admit();
             if was_full {
                 tracing::warn!(%from, "too many connections have sent no request yet: closing the oldest");
             }
             let shared = Arc::clone(self);
             drop(spawn(async move {
-                if let Some(Err(error)) = place.wait_for_hello(shared.answer_poll(incoming)).await {
+                if let Some(Err(error)) = permit.wait_for_hello(shared.answer_poll(incoming)).await {
                     tracing::debug!(%from, %error, "a request of another server was not answered");
                 }
             }));
@@ -291,8 +291,8 @@ fn awaited_servers(
         let member = config.shared().member(*node);
         let address = member.map_or("", |member| &member.peer);
         let refusal = refusals.get(node);
-        let why = refusal.map_or_else(|| obstacle.to_string(), Clone::clone);
-        format!("server {node} at {address}: {why}")
+        let reason = refusal.map_or_else(|| obstacle.to_string(), Clone::clone);
+        format!("server {node} at {address}: {reason}")
     };
     let all: Vec<String> = obstacles.iter().map(one).collect();
     format!("waiting for {}", all.join("; "))

@@ -216,8 +216,8 @@ impl MeshState {
     /// Starts a task for each peer that has none.
     fn spawn_dialers(self: &Arc<Self>) {
         let config = self.published.current();
-        let wanted = lock(&self.contacts).peers_to_connect(&config);
-        for peer in wanted {
+        let peers = lock(&self.contacts).peers_to_connect(&config);
+        for peer in peers {
             if lock(&self.dialed).insert(peer) {
                 drop(spawn(Arc::clone(self).dial_loop(peer)));
             }
@@ -240,7 +240,7 @@ impl MeshState {
         let mut unidentified = UnidentifiedConnections::default();
         loop {
             let (incoming, from) = listener.accept().await;
-            let (place, was_full) = unidentified.admit();
+            let (permit, was_full) = unidentified.admit();
             if was_full {
                 self.sender
                     .refused_connections()
@@ -249,16 +249,16 @@ impl MeshState {
             }
             let shared = Arc::clone(&self);
             drop(spawn(async move {
-                let Some(greeted) = place
+                let Some(greeted) = permit
                     .wait_for_hello(shared.handshake_inbound(incoming))
                     .await
                 else {
                     return;
                 };
                 match greeted {
-                    Ok(met) => {
-                        let peer = met.hello.node;
-                        let ended = shared.run_link(met).await;
+                    Ok(link) => {
+                        let peer = link.hello.node;
+                        let ended = shared.run_link(link).await;
                         shared.report_link_end(Some(peer), from, &ended).await;
                     }
                     Err((peer, ended)) => shared.report_link_end(peer, from, &ended).await,
@@ -275,8 +275,8 @@ impl MeshState {
         let stream = incoming.handshake().await;
         let mut stream = stream.map_err(|error| (None, error.into()))?;
         let mut input = BytesMut::new();
-        let heard = peer_link::receive_first_frame(&mut stream, &mut input).await;
-        let hello = match heard.map_err(|error| (None, error))? {
+        let received = peer_link::receive_first_frame(&mut stream, &mut input).await;
+        let hello = match received.map_err(|error| (None, error))? {
             FirstFrame::Hello(hello) => hello,
             FirstFrame::Bootstrap(message) => {
                 let ended = self.answer_bootstrap(&mut stream, &message).await;
@@ -292,8 +292,8 @@ impl MeshState {
             Err(refusal) => FrameBody::Refused(refusal),
         };
         let header = ours.header();
-        let said = peer_link::send_handshake_frame(&mut stream, &header, &message).await;
-        said.map_err(known)?;
+        let sent = peer_link::send_handshake_frame(&mut stream, &header, &message).await;
+        sent.map_err(known)?;
         admitted.map_err(|refusal| known(LinkError::Refused(refusal)))?;
         Ok(HandshakenLink {
             stream,
@@ -312,14 +312,14 @@ impl MeshState {
         };
         match answer {
             Ok(ours) => {
-                let said = peer_link::send_bootstrap(stream, ours).await;
-                said.err().unwrap_or(LinkError::Closed)
+                let sent = peer_link::send_bootstrap(stream, ours).await;
+                sent.err().unwrap_or(LinkError::Closed)
             }
             Err(refusal) => {
-                let said =
+                let sent =
                     peer_link::send_handshake_frame(stream, &ours, &FrameBody::Refused(refusal))
                         .await;
-                said.err().unwrap_or(LinkError::Refused(refusal))
+                sent.err().unwrap_or(LinkError::Refused(refusal))
             }
         }
     }
@@ -346,9 +346,9 @@ impl MeshState {
                 return;
             };
             let ended = match self.handshake_outbound(peer, &address).await {
-                Ok(met) => {
+                Ok(link) => {
                     (backoff, outage) = (BACKOFF_MIN, Outage::default());
-                    self.run_link(met).await
+                    self.run_link(link).await
                 }
                 Err(ended) => {
                     turn += 1;
@@ -382,9 +382,9 @@ impl MeshState {
         let header = ours.header();
         peer_link::send_handshake_frame(&mut stream, &header, &FrameBody::Hello(ours)).await?;
         let mut input = BytesMut::new();
-        let heard = peer_link::receive_first_frame(&mut stream, &mut input).await;
-        let heard = heard.map_err(|error| self.identify_refuser(peer, address, error));
-        let FirstFrame::Hello(hello) = heard? else {
+        let received = peer_link::receive_first_frame(&mut stream, &mut input).await;
+        let received = received.map_err(|error| self.identify_refuser(peer, address, error));
+        let FirstFrame::Hello(hello) = received? else {
             return Err(LinkError::Order);
         };
         let mut admitted = self.admit(&hello).await?;
@@ -431,23 +431,23 @@ impl MeshState {
     }
 
     /// Passes the messages of the peer to the node until the connection ends.
-    async fn run_link(&self, met: HandshakenLink) -> LinkError {
-        let (hello, caller) = (met.hello, met.stream.peer_identity().clone());
+    async fn run_link(&self, link: HandshakenLink) -> LinkError {
+        let (hello, caller) = (link.hello, link.stream.peer_identity().clone());
         let peer = hello.node;
         // The level may have been stored since the peer was admitted.
         if let Err(refusal) = hello.check_level(self.published.stored_level()) {
             return LinkError::Refused(refusal);
         }
-        let (writer, mut reader) = duplex::split(met.stream, LIMITS);
-        let generation = self.register_link(hello, met.header, writer);
-        let heard = async {
+        let (writer, mut reader) = duplex::split(link.stream, LIMITS);
+        let generation = self.register_link(hello, link.header, writer);
+        let received = async {
             self.sender.report_link_state(peer, true).await?;
             select! { biased;
-                heard = self.receive_loop(hello, &mut reader, met.input) => heard,
+                received = self.receive_loop(hello, &mut reader, link.input) => received,
                 () = self.wait_cert_invalid(peer, &caller) => Err(LinkError::Unproved),
             }
         };
-        let Err(ended) = heard.await;
+        let Err(ended) = received.await;
         if self.remove_link(peer, generation)
             && let Err(stopped) = self.sender.report_link_state(peer, false).await
         {
@@ -462,12 +462,12 @@ impl MeshState {
     async fn wait_cert_invalid(&self, peer: NodeId, caller: &PeerIdentity) {
         caller.wait_for_change(&AuthenticatedUser::Server).await;
         let config = self.published.current();
-        let place = |node| {
+        let position = |node| {
             let mut members = config.members().iter().zip(1_u32..);
             let found = members.find(|(member, _)| member.node == node);
-            found.map_or(0, |(_, place)| place)
+            found.map_or(0, |(_, position)| position)
         };
-        clock::sleep(UNPROVED_PAUSE * (place(peer) + place(config.me()))).await;
+        clock::sleep(UNPROVED_PAUSE * (position(peer) + position(config.me()))).await;
     }
 
     async fn receive_loop(

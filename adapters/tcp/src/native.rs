@@ -39,23 +39,23 @@ const AUTH_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long a client that sent invalid data may take to read the error.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Serves native clients forever, up to the maximum of `places`. While this server only votes, it
+/// Serves native clients forever, up to the maximum of `limit`. While this server only votes, it
 /// closes all connections.
 pub async fn serve(
     listener: Listener,
     config: PublishedConfig,
     sender: NodeSender,
-    places: ConnectionLimit,
+    limit: ConnectionLimit,
 ) {
-    serve_with_timeout(listener, config, (sender, places), AUTH_TIMEOUT).await;
+    serve_with_timeout(listener, config, (sender, limit), AUTH_TIMEOUT).await;
 }
 
-/// Like [`serve`], with `patience` as the timeout for authentication.
+/// Like [`serve`], with `timeout` as the timeout for authentication.
 pub(crate) async fn serve_with_timeout(
     listener: Listener,
     config: PublishedConfig,
-    (sender, places): (NodeSender, ConnectionLimit),
-    patience: Duration,
+    (sender, limit): (NodeSender, ConnectionLimit),
+    timeout: Duration,
 ) {
     let arrivals = ArrivalClock::start();
     loop {
@@ -64,11 +64,11 @@ pub(crate) async fn serve_with_timeout(
             tracing::debug!(%from, "a quorum-only server accepts no clients");
             continue;
         }
-        let Some(place) = places.try_acquire() else {
+        let Some(permit) = limit.try_acquire() else {
             sender
                 .refused_connections()
                 .count(ConnectionRefusal::ClientsFull);
-            let max = places.max();
+            let max = limit.max();
             tracing::warn!(%from, "the limit of {max} native clients is reached: closing a new connection");
             continue;
         };
@@ -79,7 +79,7 @@ pub(crate) async fn serve_with_timeout(
         );
         let arrivals = arrivals.clone();
         drop(spawn(async move {
-            match serve_connection(incoming, from.ip(), (config, sender), arrivals, patience).await
+            match serve_connection(incoming, from.ip(), (config, sender), arrivals, timeout).await
             {
                 Ok(()) => {}
                 Err(CloseReason::Stream(error)) => {
@@ -94,7 +94,7 @@ pub(crate) async fn serve_with_timeout(
                 }
                 Err(CloseReason::Stopped(_)) => {}
             }
-            drop(place);
+            drop(permit);
         }));
     }
 }
@@ -105,7 +105,7 @@ pub async fn reject_while_waiting(
     listener: &Listener,
     mut waits: watch::Receiver<String>,
 ) -> Infallible {
-    let waits = async { waits.wait_for(|why| !why.is_empty()).await.is_ok() };
+    let waits = async { waits.wait_for(|reason| !reason.is_empty()).await.is_ok() };
     if !waits.await {
         std::future::pending::<()>().await;
     }
@@ -148,7 +148,7 @@ impl NativeConnection {
     /// Passes requests to the node, and refuses those for which it has no room.
     fn submit(
         &self,
-        asked: impl Iterator<Item = IncomingRequest>,
+        requests: impl Iterator<Item = IncomingRequest>,
         from: IpAddr,
         conn: &tenure_host::Conn,
     ) {
@@ -156,7 +156,7 @@ impl NativeConnection {
         for IncomingRequest {
             number,
             mut request,
-        } in asked
+        } in requests
         {
             set_default_holder(&mut request, from);
             request.timing.arrived = Some(arrived);
@@ -197,7 +197,7 @@ async fn serve_connection(
     from: IpAddr,
     (config, sender): (PublishedConfig, NodeSender),
     arrivals: ArrivalClock,
-    patience: Duration,
+    timeout: Duration,
 ) -> Result<(), CloseReason> {
     let stream = incoming.handshake().await?;
     let caller = stream.peer_identity().clone();
@@ -207,8 +207,8 @@ async fn serve_connection(
     if user == AuthenticatedUser::Root {
         tracing::info!(target: "audit", user = "root", %from, "an operator with the token key connected");
     }
-    if let AuthenticatedUser::Refused(why) = &user {
-        log_refused_credential(Some(from), why);
+    if let AuthenticatedUser::Refused(reason) = &user {
+        log_refused_credential(Some(from), reason);
     }
     let (writer, mut reader) = duplex::split(stream, LIMITS);
     let mut hello = BytesMut::new();
@@ -222,7 +222,7 @@ async fn serve_connection(
         arrivals,
     };
     let conn = sender.open(Box::new(shared.clone())).await?;
-    let ended = read_requests((&shared, &caller), &mut reader, (from, &conn), patience).await;
+    let ended = read_requests((&shared, &caller), &mut reader, (from, &conn), timeout).await;
     conn.close().await;
     if matches!(ended, Err(CloseReason::Stream(_))) {
         let drained = clock::timeout(CLOSE_TIMEOUT, drain(&mut reader));
@@ -238,10 +238,10 @@ async fn read_requests(
     (shared, caller): (&NativeConnection, &PeerIdentity),
     reader: &mut ReadEnd,
     (from, conn): (IpAddr, &tenure_host::Conn),
-    patience: Duration,
+    timeout: Duration,
 ) -> Result<(), CloseReason> {
     let mut input = BytesMut::new();
-    let mut asked: Vec<IncomingRequest> = Vec::new();
+    let mut requests: Vec<IncomingRequest> = Vec::new();
     // When the client must have authenticated, if it has not done so yet.
     let mut deadline = None;
     let mut began_as_tls = None;
@@ -254,7 +254,7 @@ async fn read_requests(
         };
         deadline = deadline.filter(|_| is_anonymous);
         if is_anonymous {
-            deadline.get_or_insert(clock::now().plus(patience));
+            deadline.get_or_insert(clock::now().plus(timeout));
         }
         let count = select! { biased;
             () = clock::sleep_until(deadline.unwrap_or(HostTime::MAX)), if is_anonymous => {
@@ -291,12 +291,12 @@ async fn read_requests(
             let mut connection = lock(&shared.connection);
             connection.set_principal(caller.user().principal());
             connection.set_time(clock::now());
-            read = connection.read_requests(&shared.config.current(), &mut input, &mut asked, out);
+            read = connection.read_requests(&shared.config.current(), &mut input, &mut requests, out);
         };
         if !shared.writer.try_write(take) {
             return Err(io::Error::from(io::ErrorKind::ConnectionAborted).into());
         }
-        shared.submit(asked.drain(..), from, conn);
+        shared.submit(requests.drain(..), from, conn);
         if is_tls && read.is_err() {
             return Err(CloseReason::Tls);
         }

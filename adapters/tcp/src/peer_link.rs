@@ -70,8 +70,8 @@ pub(crate) async fn send_handshake_frame(
 ) -> Result<(), LinkError> {
     let mut output = BytesMut::new();
     append_frame(&peer::encode(header, body), &mut output);
-    let said = clock::timeout(HELLO_TIMEOUT, stream.write_all(&mut output));
-    Ok(said.await.ok_or(LinkError::Silent)??)
+    let sent = clock::timeout(HELLO_TIMEOUT, stream.write_all(&mut output));
+    Ok(sent.await.ok_or(LinkError::Silent)??)
 }
 
 /// Sends a question or an answer of a server that founds a cluster.

@@ -60,13 +60,13 @@ async fn exchange(address: &str, bytes: &[u8]) -> BytesMut {
     let mut stream = Stream::connect(address).await.expect("it listens");
     let sent = stream.write_all(&mut BytesMut::from(bytes)).await;
     sent.expect("it reads");
-    let mut heard = BytesMut::new();
+    let mut received = BytesMut::new();
     let all = async {
         // A reset is an end, too. It happens when the server closes the connection without reading
         // all bytes.
-        while matches!(stream.read(&mut heard).await, Ok(1..)) {}
+        while matches!(stream.read(&mut received).await, Ok(1..)) {}
     };
     let ended = clock::timeout(Duration::from_secs(20), all).await;
     assert!(ended.is_some(), "the server keeps the connection");
-    heard
+    received
 }

@@ -18,14 +18,14 @@ impl UnidentifiedConnections {
     /// A place for a new connection, and whether an older one lost its place for it.
     pub(crate) fn admit(&mut self) -> (UnidentifiedPermit, bool) {
         // Connections that have identified themselves no longer need a place.
-        self.0.retain(|place| !place.is_closed());
+        self.0.retain(|channel| !channel.is_closed());
         let is_full = self.0.len() >= UNIDENTIFIED_MAX;
         if is_full {
             self.0.pop_front();
         }
-        let (keeps, place) = oneshot::channel();
+        let (keeps, channel) = oneshot::channel();
         self.0.push_back(keeps);
-        (UnidentifiedPermit(place), is_full)
+        (UnidentifiedPermit(channel), is_full)
     }
 }
 
@@ -48,7 +48,7 @@ mod tests {
 
     #[test]
     fn the_connection_that_is_silent_longest_makes_room() {
-        let heard = block_on(async {
+        let results = block_on(async {
             let mut unidentified = UnidentifiedConnections::default();
             let (first, was_full) = unidentified.admit();
             assert!(!was_full);
@@ -65,6 +65,6 @@ mod tests {
                 "the authenticated client made room"
             );
         });
-        heard.expect("there is a runtime");
+        results.expect("there is a runtime");
     }
 }

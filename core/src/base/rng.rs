@@ -27,7 +27,7 @@ impl Rng {
     /// A random number below `bound`, or zero if `bound` is zero. The bias is below 2^-32 for
     /// bounds below 2^32, which does not matter for any caller.
     pub const fn below(&mut self, bound: u64) -> u64 {
-        let drawn = self.next();
-        if bound == 0 { 0 } else { drawn % bound }
+        let random = self.next();
+        if bound == 0 { 0 } else { random % bound }
     }
 }

@@ -124,9 +124,9 @@ impl Client {
     }
 
     /// Releases a grant whose caller has given up the call.
-    fn release_unwanted(&mut self, ask: &ClientRequest, (grant, token): (&Grant, Token)) {
+    fn release_unwanted(&mut self, request: &ClientRequest, (grant, token): (&Grant, Token)) {
         // A caller that gave up a conversion holds neither the old nor the new grant.
-        if let ClientRequest::Convert(convert) = ask {
+        if let ClientRequest::Convert(convert) = request {
             drop(self.lose_grant(convert.fence, Loss::Converted));
         }
         self.release_in_background(Proof::of(grant, token), grant.entered > 0);
@@ -241,7 +241,7 @@ impl Client {
         let (of, current) = (pending.session(), self.session.id());
         let is_of_current = current.is_some() && (of.is_none() || of == current);
         let gone = code == codes::SESSION_GONE.number && is_of_current;
-        let is_log_asked = no.slot.is_some() && code != codes::LATE.number;
+        let is_from_log = no.slot.is_some() && code != codes::LATE.number;
         let loss = if no.hard { Loss::Killed } else { Loss::Session };
         match pending.kind {
             RequestPurpose::KeepAlive => {
@@ -298,7 +298,7 @@ impl Client {
             self.drop_link();
         } else if is_server_full(code) {
             self.on_server_full();
-        } else if is_log_asked {
+        } else if is_from_log {
             self.on_quorum_confirmed();
         }
     }
@@ -306,19 +306,19 @@ impl Client {
     /// Handles what a refusal means for the grant or session of the request. A refused renewal
     /// means that the grant is lost, unless a conversion may have replaced it. A refused conversion
     /// leaves the grant as it was, if it was held. A session stays open if closing it was refused.
-    fn apply_refusal(&mut self, ask: &ClientRequest, id: RequestId, code: u16) {
+    fn apply_refusal(&mut self, request: &ClientRequest, id: RequestId, code: u16) {
         let mut over = None;
-        if let ClientRequest::CloseSession { .. } = ask {
+        if let ClientRequest::CloseSession { .. } = request {
             self.session.set_closing(false);
         }
-        if let ClientRequest::Renew { proof, .. } = ask {
+        if let ClientRequest::Renew { proof, .. } = request {
             let counts = self.finish_renewal(proof.fence, id);
             over = (counts && !self.is_being_converted(proof.fence)).then_some(proof.fence);
         }
-        if let ClientRequest::Transfer { proof, .. } = ask {
+        if let ClientRequest::Transfer { proof, .. } = request {
             over = (code == codes::NOT_HELD.number).then_some(proof.fence);
         }
-        if let ClientRequest::Convert(convert) = ask {
+        if let ClientRequest::Convert(convert) = request {
             self.finish_conversion(convert.fence, id);
             // The grant may also have become another one whose answer was lost, and which has
             // ended.

@@ -23,28 +23,28 @@ use core::time::Duration;
 
 impl Client {
     /// Starts a call of the caller.
-    pub(super) fn on_call(&mut self, call: CallId, want: ClientCall) {
+    pub(super) fn on_call(&mut self, call: CallId, client_call: ClientCall) {
         assert!(!self.calls.contains_key(&call), "a call id is used once");
-        if let Err(failed) = self.start_call(call, want) {
+        if let Err(failed) = self.start_call(call, client_call) {
             let result = Err(failed);
             self.out.push(Output::Answer { call, result });
         }
     }
 
-    fn start_call(&mut self, call: CallId, want: ClientCall) -> Result<(), Failed> {
-        if self.is_at_capacity_for(&want) {
+    fn start_call(&mut self, call: CallId, client_call: ClientCall) -> Result<(), Failed> {
+        if self.is_at_capacity_for(&client_call) {
             return Err(Failed::Busy);
         }
-        if let Some(what) = find_limit_violation(&want) {
-            return Err(Failed::Invalid(what));
+        if let Some(reason) = find_limit_violation(&client_call) {
+            return Err(Failed::Invalid(reason));
         }
         let mut terms = RequestOptions {
-            counts: matches!(&want, ClientCall::Ask(ask) if needs_dedup(ask)),
+            counts: matches!(&client_call, ClientCall::Ask(request) if needs_dedup(request)),
             ..RequestOptions::default()
         };
-        let ask = self.request_for_call(want, &mut terms)?;
+        let request = self.request_for_call(client_call, &mut terms)?;
         let give_up = self.now.plus(self.settings.patience);
-        let mut pending = PendingRequest::new(RequestPurpose::Call(call), ask, give_up);
+        let mut pending = PendingRequest::new(RequestPurpose::Call(call), request, give_up);
         pending.terms = terms;
         let id = self.next_request_id();
         if let ClientRequest::Convert(convert) = &pending.ask
@@ -65,13 +65,13 @@ impl Client {
 
     /// Whether there is no room for another call. A client can always release what it holds,
     /// because there are no more such calls than grants.
-    fn is_at_capacity_for(&self, want: &ClientCall) -> bool {
+    fn is_at_capacity_for(&self, client_call: &ClientCall) -> bool {
         let is_full = self.calls.len() >= CALLS_MAX;
-        match want {
+        match client_call {
             ClientCall::CloseSession => false,
             ClientCall::Release { fence } => !self.holds.contains_key(fence) && is_full,
-            ClientCall::Ask(ask) => {
-                let proof = ask.gives_back();
+            ClientCall::Ask(request) => {
+                let proof = request.gives_back();
                 is_full && proof.is_none_or(|proof| !self.holds.contains_key(&proof.fence))
             }
             ClientCall::Acquire { .. } => {
@@ -85,10 +85,10 @@ impl Client {
     /// releases.
     fn request_for_call(
         &mut self,
-        want: ClientCall,
+        client_call: ClientCall,
         terms: &mut RequestOptions,
     ) -> Result<ClientRequest, Failed> {
-        match want {
+        match client_call {
             ClientCall::Acquire { acquire, renew } => {
                 terms.renew = renew;
                 terms.wait = Duration::from_millis(acquire.wait_ms);
@@ -120,9 +120,9 @@ impl Client {
                 )
             }
             ClientCall::CloseSession => self.begin_session_close(),
-            ClientCall::Ask(ask) => {
-                self.prepare_grant_for_request(&ask, terms)?;
-                Ok(ask)
+            ClientCall::Ask(request) => {
+                self.prepare_grant_for_request(&request, terms)?;
+                Ok(request)
             }
         }
     }
@@ -130,28 +130,28 @@ impl Client {
     /// Prepares for the effect that a request has on a grant, if that is one of this client.
     fn prepare_grant_for_request(
         &mut self,
-        ask: &ClientRequest,
+        request: &ClientRequest,
         terms: &mut RequestOptions,
     ) -> Result<(), Failed> {
-        if let ClientRequest::Release { proof, all: false } = ask {
+        if let ClientRequest::Release { proof, all: false } = request {
             terms.counts = self.is_reentrant(proof.fence);
             self.take_for_release(proof.fence);
-        } else if let Some(proof) = ask.gives_back() {
+        } else if let Some(proof) = request.gives_back() {
             self.holds.remove(&proof.fence);
-        } else if let ClientRequest::Transfer { proof, .. } = ask {
+        } else if let ClientRequest::Transfer { proof, .. } = request {
             terms.aside = self.take_for_transfer(proof.fence).map(Box::new);
-        } else if let ClientRequest::Renew { proof, ttl_ms } = ask {
+        } else if let ClientRequest::Renew { proof, ttl_ms } = request {
             self.shorten_lease(proof.fence, *ttl_ms);
             let own = self.holds.get(&proof.fence).filter(|_| ttl_ms.is_some());
             terms.follows = terms.follows.or(own.and_then(HeldGrant::last_renewal));
-        } else if let ClientRequest::Convert(convert) = ask {
+        } else if let ClientRequest::Convert(convert) = request {
             if self.holds.contains_key(&convert.fence) {
-                let what = "a grant of this client is converted by its guard";
-                return Err(Failed::Invalid(what));
+                let reason = "a grant of this client is converted by its guard";
+                return Err(Failed::Invalid(reason));
             }
             terms.by_proof = true;
             terms.wait = Duration::from_millis(convert.wait_ms);
-        } else if let ClientRequest::Watch(watch) = ask {
+        } else if let ClientRequest::Watch(watch) = request {
             terms.wait = Duration::from_millis(watch.wait_ms);
         }
         Ok(())
@@ -227,15 +227,15 @@ impl Client {
     }
 
     /// Sends a request of the client itself, under a new id.
-    pub(super) fn start_request(&mut self, kind: RequestPurpose, ask: ClientRequest) {
-        self.start_request_with(kind, ask, RequestOptions::default());
+    pub(super) fn start_request(&mut self, kind: RequestPurpose, request: ClientRequest) {
+        self.start_request_with(kind, request, RequestOptions::default());
     }
 
     /// Like [`Self::start_request`], with other terms than the default ones.
     pub(super) fn start_request_with(
         &mut self,
         kind: RequestPurpose,
-        ask: ClientRequest,
+        request: ClientRequest,
         terms: RequestOptions,
     ) {
         let id = self.next_request_id();
@@ -243,7 +243,7 @@ impl Client {
             self.session.keeping = Some(id);
         }
         // A renewal without a quick answer is tried at another server while there is time.
-        let patience = match kind {
+        let timeout = match kind {
             RequestPurpose::KeepAlive => self.session.ttl() / 6,
             RequestPurpose::Renewal(fence) => {
                 self.holds
@@ -262,9 +262,9 @@ impl Client {
             RequestPurpose::Call(_)
             | RequestPurpose::Resume
             | RequestPurpose::KeepAlive
-            | RequestPurpose::Renewal(_) => self.now.plus(patience.min(self.settings.patience)),
+            | RequestPurpose::Renewal(_) => self.now.plus(timeout.min(self.settings.patience)),
         };
-        let mut pending = PendingRequest::new(kind, ask, give_up);
+        let mut pending = PendingRequest::new(kind, request, give_up);
         pending.terms = terms;
         self.pending.insert(id, pending);
         self.schedule_wake(give_up);
@@ -273,8 +273,8 @@ impl Client {
 
     /// Releases the grant of these locks at the time `at`. No caller waits for the answer.
     pub(super) fn release_at(&mut self, at: HostTime, proof: Proof, parts: &LockSet) {
-        let ask = ClientRequest::Release { proof, all: true };
-        let mut pending = PendingRequest::new(RequestPurpose::Quiet, ask, HostTime::MAX);
+        let request = ClientRequest::Release { proof, all: true };
+        let mut pending = PendingRequest::new(RequestPurpose::Quiet, request, HostTime::MAX);
         pending.again_at = Some(at);
         let id = self.next_request_id();
         self.pending.insert(id, pending);
@@ -422,13 +422,13 @@ impl Client {
 
     /// Ends the calls that no server has received.
     pub(super) fn fail_unsent_calls(&mut self) {
-        let is_unheard = |of: &PendingRequest| {
+        let is_unsent = |of: &PendingRequest| {
             matches!(of.kind, RequestPurpose::Call(_)) && !of.may_have_applied()
         };
-        let unheard = self.pending.iter().filter(|(_, of)| is_unheard(of));
-        let unheard: Vec<(RequestId, RequestPurpose)> =
-            unheard.map(|(id, of)| (*id, of.kind)).collect();
-        for (id, kind) in unheard {
+        let unsent = self.pending.iter().filter(|(_, of)| is_unsent(of));
+        let unsent: Vec<(RequestId, RequestPurpose)> =
+            unsent.map(|(id, of)| (*id, of.kind)).collect();
+        for (id, kind) in unsent {
             self.finish_request(kind, Err(Failed::TimedOut { sent: false }));
             self.drop_pending(id);
         }
@@ -515,8 +515,8 @@ impl Client {
         };
         let pending = self.pending.get(&id);
         let waits_for_session = pending.is_some_and(|of| of.first_sent.is_none());
-        let why = if waits_for_session { opening() } else { None };
-        why.or(pending)
+        let reason = if waits_for_session { opening() } else { None };
+        reason.or(pending)
             .map_or(Failed::TimedOut { sent: may_be_done }, |pending| {
                 pending.failure(may_be_done)
             })
@@ -557,18 +557,18 @@ const fn is_awaited_claim(pending: &PendingRequest) -> bool {
 
 /// Whether a request must be done once only. A second time it would meet another fence or no lock,
 /// or undo a later change.
-const fn needs_dedup(ask: &ClientRequest) -> bool {
+const fn needs_dedup(request: &ClientRequest) -> bool {
     let may_repeat = matches!(
-        ask,
+        request,
         ClientRequest::Release { .. } | ClientRequest::Renew { .. } | ClientRequest::Convert(_)
     );
-    !may_repeat && !ask.is_query()
+    !may_repeat && !request.is_query()
 }
 
 /// Why no server would accept the request, if so. This is checked first, because sending it could
 /// cost the connection.
-fn find_limit_violation(want: &ClientCall) -> Option<&'static str> {
-    if let ClientCall::Acquire { acquire, .. } = want {
+fn find_limit_violation(client_call: &ClientCall) -> Option<&'static str> {
+    if let ClientCall::Acquire { acquire, .. } = client_call {
         return if acquire.holder.len() > HOLDER_BYTES_MAX {
             Some("the holder's name is longer than 128 bytes")
         } else if acquire.parts.value().map_or(0, Bytes::len) > VALUE_BYTES_MAX {
@@ -579,19 +579,19 @@ fn find_limit_violation(want: &ClientCall) -> Option<&'static str> {
             (acquire.priority > PRIORITY_MAX).then_some("the priority is above 9")
         };
     }
-    let ClientCall::Ask(ask) = want else {
+    let ClientCall::Ask(request) = client_call else {
         return None;
     };
-    let ask = ask.inner();
-    if let ClientRequest::Write { write, .. } = ask
+    let request = request.inner();
+    if let ClientRequest::Write { write, .. } = request
         && write.value.as_ref().map_or(0, Bytes::len) > VALUE_BYTES_MAX
     {
         return Some("the value is longer than 4 KiB");
     }
-    if matches!(ask, ClientRequest::Push { data, .. } if data.len() > ITEM_BYTES_MAX) {
+    if matches!(request, ClientRequest::Push { data, .. } if data.len() > ITEM_BYTES_MAX) {
         return Some("the item is longer than 16 KiB");
     }
-    if let ClientRequest::Force(Force { cause, .. }) | ClientRequest::Kill(Kill { cause, .. }) = ask
+    if let ClientRequest::Force(Force { cause, .. }) | ClientRequest::Kill(Kill { cause, .. }) = request
     {
         if cause.reason.len() > REASON_BYTES_MAX {
             return Some("the reason is longer than 255 bytes");
@@ -601,7 +601,7 @@ fn find_limit_violation(want: &ClientCall) -> Option<&'static str> {
         }
     }
     if let ClientRequest::Read(Query::List(listing)) | ClientRequest::Stale(Query::List(listing)) =
-        ask
+        request
         && listing.prefix.len() > KEY_BYTES_MAX
     {
         return Some("the prefix is longer than any lock's name");

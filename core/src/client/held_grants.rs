@@ -515,12 +515,12 @@ impl Client {
 
     /// Releases a grant. No caller waits for the answer.
     pub(super) fn release_in_background(&mut self, proof: Proof, counts: bool) {
-        let ask = ClientRequest::Release { proof, all: false };
+        let request = ClientRequest::Release { proof, all: false };
         let terms = RequestOptions {
             counts,
             ..RequestOptions::default()
         };
-        self.start_request_with(RequestPurpose::Quiet, ask, terms);
+        self.start_request_with(RequestPurpose::Quiet, request, terms);
     }
 
     pub(super) fn tick_grants(&mut self) {
@@ -534,11 +534,11 @@ impl Client {
             return;
         };
         let until = self.grant_valid_until(hold).unwrap_or(HostTime::MAX);
-        let unheard = hold.handing.first().filter(|_| hold.is_undelivered());
-        let end = unheard.map_or(until, |handing| handing.give_up);
+        let undelivered = hold.handing.first().filter(|_| hold.is_undelivered());
+        let end = undelivered.map_or(until, |handing| handing.give_up);
         if self.now >= end {
-            let is_wanted = hold.last.is_some_and(|last| last <= self.now);
-            let loss = if is_wanted { Loss::Revoked } else { Loss::Time };
+            let is_revoked = hold.last.is_some_and(|last| last <= self.now);
+            let loss = if is_revoked { Loss::Revoked } else { Loss::Time };
             return self.lose_and_release_grant(fence, loss);
         }
         self.schedule_wake(end);
@@ -580,11 +580,11 @@ impl Client {
             return self.schedule_wake(renew_at);
         }
         let (proof, ttl_ms) = (hold.proof(), None);
-        let ask = if hold.is_unsure {
+        let request = if hold.is_unsure {
             ClientRequest::Read(Query::Verify(proof.into()))
         } else {
             ClientRequest::Renew { proof, ttl_ms }
         };
-        self.start_request(RequestPurpose::Renewal(fence), ask);
+        self.start_request(RequestPurpose::Renewal(fence), request);
     }
 }

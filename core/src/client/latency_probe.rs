@@ -48,7 +48,7 @@ impl LatencyProbe {
     ) -> ControlFlow<Option<Duration>> {
         loop {
             match self.caller.read_response(input) {
-                Ok(Some(heard)) => self.on_response(now, &heard.message, output)?,
+                Ok(Some(response)) => self.on_response(now, &response.message, output)?,
                 Ok(None) => return ControlFlow::Continue(()),
                 Err(_) => return ControlFlow::Break(None),
             }
@@ -65,9 +65,9 @@ impl LatencyProbe {
         {
             // The cheapest read that needs a majority: no claim has this ticket.
             let ticket = TicketId::default();
-            let ask = ClientRequest::Read(Query::Position { ticket });
+            let request = ClientRequest::Read(Query::Position { ticket });
             self.caller
-                .write_request(ID, &command::RetryIdentity::None, &ask, output);
+                .write_request(ID, &command::RetryIdentity::None, &request, output);
         } else if matches!(message, ServerMessage::Position(..) | ServerMessage::Pong) {
             if self.pings > 0 {
                 self.shortest = self.shortest.min(now.since(self.sent));

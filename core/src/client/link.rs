@@ -94,8 +94,8 @@ impl Link {
 
     /// When the answered ping was sent. `None` if an earlier one has no answer.
     pub(super) fn take_ping_sent_at(&mut self, id: RequestId) -> Option<HostTime> {
-        let asked = self.asked.take_if(|(asked, _)| *asked == id);
-        asked.map(|(_, sent)| sent)
+        let ping = self.asked.take_if(|(ping, _)| *ping == id);
+        ping.map(|(_, sent)| sent)
     }
 
     /// The number of useless connections in a row.
@@ -243,10 +243,10 @@ impl Client {
                 self.schedule_wake(now.plus(CONNECT_TIMEOUT));
             }
             LinkPhase::Connecting(since) | LinkPhase::Greeting(since) => {
-                let patience = since.plus(CONNECT_TIMEOUT);
-                match now >= patience {
+                let deadline = since.plus(CONNECT_TIMEOUT);
+                match now >= deadline {
                     true => self.drop_link(),
-                    false => self.schedule_wake(patience),
+                    false => self.schedule_wake(deadline),
                 }
             }
             LinkPhase::Joining | LinkPhase::Ready => {
@@ -273,9 +273,9 @@ impl Client {
             true => self.link.asked_at,
             false => self.link.heard_at.max(self.link.asked_at),
         };
-        let patience = last.plus(PING_AFTER);
-        if now < patience {
-            return self.schedule_wake(patience);
+        let ping_at = last.plus(PING_AFTER);
+        if now < ping_at {
+            return self.schedule_wake(ping_at);
         }
         if self.pending.is_empty() && self.holds.is_empty() && self.session.open.is_none() {
             self.link.on_received(now);

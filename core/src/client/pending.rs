@@ -78,10 +78,10 @@ pub(super) struct RequestOptions {
 }
 
 impl PendingRequest {
-    pub(super) fn new(kind: RequestPurpose, ask: ClientRequest, give_up: HostTime) -> Self {
+    pub(super) fn new(kind: RequestPurpose, request: ClientRequest, give_up: HostTime) -> Self {
         Self {
             kind,
-            ask,
+            ask: request,
             client: None,
             first_sent: None,
             sent: None,

@@ -42,8 +42,8 @@ impl Client {
         let seq = self.next_seq;
         let done_through = oldest.unwrap_or(seq).before();
         // The last number of a full window is reserved for the request that can free the window.
-        let room = SESSION_WINDOW - u64::from(!self.unblocks_oldest_request(&pending.ask));
-        if seq.get() > done_through.get() + room {
+        let window = SESSION_WINDOW - u64::from(!self.unblocks_oldest_request(&pending.ask));
+        if seq.get() > done_through.get() + window {
             let needs_number =
                 pending.is_claim() || matches!(pending.ask, ClientRequest::Cancel { .. });
             return (!needs_number).then_some(command::RetryIdentity::Key(id));
@@ -58,8 +58,8 @@ impl Client {
     }
 
     /// Whether this request ends the wait of the session's oldest request without an answer.
-    fn unblocks_oldest_request(&self, ask: &ClientRequest) -> bool {
-        let ClientRequest::Cancel { ticket } = ask else {
+    fn unblocks_oldest_request(&self, request: &ClientRequest) -> bool {
+        let ClientRequest::Cancel { ticket } = request else {
             return false;
         };
         let oldest = self.unanswered.first().copied();
@@ -112,6 +112,6 @@ impl Client {
 
 /// Whether a request may have a number in this session. A request that proves a grant outside the
 /// session may not, and so it does not end with the session.
-fn can_have_session_seq(ask: &ClientRequest, session: SessionId) -> bool {
-    ask.proved_in().is_none_or(|of| of == Some(session))
+fn can_have_session_seq(request: &ClientRequest, session: SessionId) -> bool {
+    request.proved_in().is_none_or(|of| of == Some(session))
 }

@@ -192,13 +192,13 @@ impl Client {
             let id = *id;
             return self.send_request(id);
         }
-        let ask = ClientRequest::OpenSession {
+        let request = ClientRequest::OpenSession {
             ttl_ms: settings.ttl_ms,
             identifier: settings.identifier.clone(),
             threads: settings.threads,
             grace_ms: settings.grace_ms,
         };
-        self.start_request(RequestPurpose::Open, ask);
+        self.start_request(RequestPurpose::Open, request);
     }
 
     /// Handles the answer that the session is open. It was first asked for at `sent`.
@@ -318,11 +318,11 @@ impl Client {
         if !open.closing {
             self.out.push(Output::SessionLost(loss));
         }
-        let wants_no_other = self.is_resuming() || open.closing;
+        let stays_closed = self.is_resuming() || open.closing;
         self.end_session(open.id, loss);
         // A caller that resumed or closed the session may want no other one. The next claim opens
         // one.
-        self.session.closed = wants_no_other && !self.has_claims();
+        self.session.closed = stays_closed && !self.has_claims();
         if matches!(self.link.phase, LinkPhase::Joining | LinkPhase::Ready) {
             self.open_or_resume_session();
         }

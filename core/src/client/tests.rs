@@ -178,9 +178,9 @@ impl World {
 
     /// The server answers the oldest request.
     fn answer(&mut self, reply: &Reply) -> Request {
-        let asked = self.asked.remove(0);
-        self.reply(asked.number, reply);
-        *asked.request
+        let incoming = self.asked.remove(0);
+        self.reply(incoming.number, reply);
+        *incoming.request
     }
 
     fn reply(&mut self, number: u64, reply: &Reply) {
@@ -198,9 +198,9 @@ impl World {
 
     /// The open requests that `is_it` accepts, in order. They stay open.
     fn open_requests(&self, is_it: impl Fn(&ClientRequest) -> bool) -> Vec<IncomingRequest> {
-        let asked = self.asked.iter();
-        asked
-            .filter(|asked| is_it(&asked.request.ask))
+        let incoming = self.asked.iter();
+        incoming
+            .filter(|incoming| is_it(&incoming.request.ask))
             .cloned()
             .collect()
     }
@@ -209,28 +209,28 @@ impl World {
     /// alive.
     fn answer_keep_alives(&mut self) {
         let is_resume =
-            |asked: &IncomingRequest| matches!(asked.request.ask, ClientRequest::Resume { .. });
-        let is_kept =
-            |asked: &IncomingRequest| matches!(asked.request.ask, ClientRequest::KeepAlive { .. });
+            |incoming: &IncomingRequest| matches!(incoming.request.ask, ClientRequest::Resume { .. });
+        let is_keep_alive =
+            |incoming: &IncomingRequest| matches!(incoming.request.ask, ClientRequest::KeepAlive { .. });
         while let Some(at) = self
             .asked
             .iter()
-            .position(|one| is_resume(one) || is_kept(one))
+            .position(|one| is_resume(one) || is_keep_alive(one))
         {
-            let asked = self.asked.remove(at);
-            let reply = if is_resume(&asked) {
+            let incoming = self.asked.remove(at);
+            let reply = if is_resume(&incoming) {
                 Reply::Resumed
             } else {
                 kept_alive()
             };
-            self.reply(asked.number, &reply);
+            self.reply(incoming.number, &reply);
         }
     }
 
-    fn call(&mut self, want: ClientCall) -> CallId {
+    fn call(&mut self, request: ClientCall) -> CallId {
         self.calls += 1;
         let call = CallId(self.calls);
-        self.step(Input::Call { call, want });
+        self.step(Input::Call { call, want: request });
         call
     }
 
@@ -369,12 +369,12 @@ fn acquire(life: Lifetime, wait_ms: u64) -> ClientCall {
     }
 }
 
-fn is_claim(ask: &ClientRequest) -> bool {
-    matches!(ask, ClientRequest::Acquire(_))
+fn is_claim(request: &ClientRequest) -> bool {
+    matches!(request, ClientRequest::Acquire(_))
 }
 
-fn is_release(ask: &ClientRequest) -> bool {
-    matches!(ask, ClientRequest::Release { proof, .. } if proof.fence == FENCE)
+fn is_release(request: &ClientRequest) -> bool {
+    matches!(request, ClientRequest::Release { proof, .. } if proof.fence == FENCE)
 }
 
 fn failure_of(world: &World, of: CallId) -> Option<&Failed> {

@@ -69,8 +69,8 @@ impl<T> HashIndex<T> {
     }
 
     fn insert_into_shard(&mut self, hash: u64, at: Ref<T>, rehash: &impl Fn(Ref<T>) -> u64) {
-        let place = self.shard_index(hash);
-        if let Some(shard) = self.shards.get_mut(place) {
+        let index = self.shard_index(hash);
+        if let Some(shard) = self.shards.get_mut(index) {
             shard.insert_unique(hash, at, |at| rehash(*at));
         }
     }
@@ -144,8 +144,8 @@ impl<T> HashIndex<T> {
 
     /// Removes a record, which must be in the index.
     pub(crate) fn remove(&mut self, hash: u64, at: Ref<T>) {
-        let place = self.shard_index(hash);
-        let shard = self.shards.get_mut(place);
+        let index = self.shard_index(hash);
+        let shard = self.shards.get_mut(index);
         let found = shard.and_then(|shard| shard.find_entry(hash, |other| *other == at).ok());
         let Some(found) = found else {
             panic!("what is in the table is in its index");

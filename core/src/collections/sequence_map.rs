@@ -92,7 +92,7 @@ impl<V> SequenceMap<V> {
         let is_new = match self.offset_of(number) {
             None => self.older.insert(number, value).is_none(),
             Some(offset) => match self.ring.get_mut(offset) {
-                Some(place) => place.replace(value).is_none(),
+                Some(entry) => entry.replace(value).is_none(),
                 None => {
                     self.ring.resize_with(offset, || None);
                     self.ring.push_back(Some(value));
@@ -172,8 +172,8 @@ impl<V> SequenceMap<V> {
     pub fn retain(&mut self, mut keep: impl FnMut(u64, &mut V) -> bool) {
         self.visits.add(self.len);
         self.older.retain(|number, value| keep(*number, value));
-        for (number, place) in (self.first..=u64::MAX).zip(&mut self.ring) {
-            place.take_if(|value| !keep(number, value));
+        for (number, entry) in (self.first..=u64::MAX).zip(&mut self.ring) {
+            entry.take_if(|value| !keep(number, value));
         }
         self.len = self.older.len() + self.ring.iter().flatten().count();
         self.drop_first_gap();

@@ -38,9 +38,9 @@ impl SharedConfig {
 
     /// The use of the invitation with this secret, as far as it is remembered.
     pub fn used_invite(&self, secret_hash: &[u8; 32]) -> Option<UsedInvite> {
-        let mut kept = self.used_invites.iter().copied();
-        let kept = kept.find(|used| used.secret_hash == *secret_hash);
-        kept.or_else(|| {
+        let mut stored = self.used_invites.iter().copied();
+        let stored = stored.find(|used| used.secret_hash == *secret_hash);
+        stored.or_else(|| {
             let node = self.history().rev().find_map(|past| {
                 let Change::Join {
                     secret_hash: used,

@@ -286,8 +286,8 @@ pub struct Bootstrap {
 }
 
 impl Bootstrap {
-    /// Starts the founding, or continues it with the record that the data directory has `kept`. A
-    /// directory without a record gets the incarnation `drawn`. [`Self::record`] must be durable
+    /// Starts the founding, or continues it with the record that the data directory has `stored`. A
+    /// directory without a record gets the incarnation `fresh`. [`Self::record`] must be durable
     /// before the first message.
     ///
     /// # Errors
@@ -295,16 +295,16 @@ impl Bootstrap {
     /// Fails if the directory has agreed to another list of members.
     pub fn begin(
         config: Config,
-        kept: Option<BootstrapRecord>,
-        drawn: Incarnation,
+        stored: Option<BootstrapRecord>,
+        fresh: Incarnation,
     ) -> Result<Self, MemberListMismatch> {
         let list = config.shared().version().hash;
-        let (incarnation, agreed) = match kept {
-            Some(kept) if kept.agreed.is_some() && kept.list != list => {
+        let (incarnation, agreed) = match stored {
+            Some(stored) if stored.agreed.is_some() && stored.list != list => {
                 return Err(MemberListMismatch);
             }
-            Some(kept) => (kept.incarnation, kept.agreed),
-            None => (drawn, None),
+            Some(stored) => (stored.incarnation, stored.agreed),
+            None => (fresh, None),
         };
         let record = BootstrapRecord {
             list,

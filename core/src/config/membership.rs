@@ -180,12 +180,12 @@ impl SharedConfig {
 
     /// New members that wait for a vote. They first need the state that the others have.
     pub fn joining_members(&self) -> impl Iterator<Item = NodeId> + '_ {
-        let wants_vote = |member: &&Member| {
-            let wanted =
+        let awaits_vote = |member: &&Member| {
+            let will_vote =
                 matches!(member.next, Some(PlannedRole::Become(role)) if role != Role::Observer);
-            wanted && !member.is_voter()
+            will_vote && !member.is_voter()
         };
-        self.members.iter().filter(wants_vote).map(|it| it.node)
+        self.members.iter().filter(awaits_vote).map(|it| it.node)
     }
 
     /// The voters of the next epoch, if they are to change and can change. New members are included
@@ -331,11 +331,11 @@ impl SharedConfig {
         self.epoch = next.epoch;
         self.since = next.base;
         self.remove_members(|member| {
-            let wants = matches!(
+            let is_leaving = matches!(
                 member.next,
                 Some(PlannedRole::Leave | PlannedRole::MakeRoomFor(_))
             );
-            wants && next.role(member.node).is_none()
+            is_leaving && next.role(member.node).is_none()
         });
         for member in &mut self.members {
             member.role = next.role(member.node).unwrap_or(Role::Observer);

@@ -76,13 +76,13 @@ impl Verb {
         all.find(|verb| verb.name() == normalize_keyword(name))
     }
 
-    /// Whether a rule with this verb also allows `wanted`.
-    const fn allows(self, wanted: Self) -> bool {
+    /// Whether a rule with this verb also allows `required`.
+    const fn allows(self, required: Self) -> bool {
         match self {
             Self::Admin => true,
-            Self::Read => matches!(wanted, Self::Read),
-            Self::Lock => matches!(wanted, Self::Read | Self::Lock),
-            Self::Force => matches!(wanted, Self::Read | Self::Force),
+            Self::Read => matches!(required, Self::Read),
+            Self::Lock => matches!(required, Self::Read | Self::Lock),
+            Self::Force => matches!(required, Self::Read | Self::Force),
         }
     }
 }
@@ -158,8 +158,8 @@ impl Locks {
             Self::All => Ok(()),
             Self::Under(bytes) | Self::One(bytes) | Self::With(bytes) => {
                 let is_short = bytes.len() <= LOCK_PATTERN_BYTES_MAX;
-                let what = "the locks of a right can have at most 255 bytes";
-                is_short.then_some(()).ok_or(what)
+                let reason = "the locks of a right can have at most 255 bytes";
+                is_short.then_some(()).ok_or(reason)
             }
         }
     }

@@ -328,7 +328,7 @@ pub(super) fn check_members(members: &[Member]) -> Result<(), ConfigError> {
         if node.get() == 0 {
             return Err(ConfigError::Zero);
         }
-        check_member_texts(member).map_err(|what| ConfigError::Text { node, what })?;
+        check_member_texts(member).map_err(|reason| ConfigError::Text { node, what: reason })?;
     }
     Ok(())
 }

@@ -146,7 +146,7 @@ fn the_same_change_at_another_slot_is_another_state() {
 #[test]
 fn what_does_not_fit_is_refused() {
     let refused = |change: &Change| match changed(&genesis(), 5, change) {
-        Err(Refused::Unfit(why)) => why,
+        Err(Refused::Unfit(reason)) => reason,
         other => panic!("not refused: {other:?}"),
     };
     assert_eq!(refused(&policy(4)), ChangeConflict::MembersMin);

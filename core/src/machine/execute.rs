@@ -71,8 +71,8 @@ impl Machine {
                 id.seq = *last;
                 self.on_caller_left((zone, *ticket), id, *returns, events)
             }
-            Operation::Unheard(unheard) => {
-                self.on_grant_undelivered(zone, *unheard, command.command_id)
+            Operation::Unheard(undelivered) => {
+                self.on_grant_undelivered(zone, *undelivered, command.command_id)
             }
             Operation::OpenSession {
                 ttl_ms,
@@ -191,8 +191,8 @@ impl Machine {
             | Operation::Detach { .. }
             | Operation::CallerLeft { .. }
             | Operation::Unheard { .. } => {
-                let what = "only servers send this command, so it can't be explained";
-                return Err(Refusal::Invalid { what });
+                let reason = "only servers send this command, so it can't be explained";
+                return Err(Refusal::Invalid { what: reason });
             }
         };
         let blocker = |at| self.grant_as_blocker(at, &self.held_lock_set(at));
@@ -232,25 +232,25 @@ impl Machine {
             user: &command.principal,
         };
         let mut visits = self.limits.deadlock_visits;
-        let judged = self.plan_claim(&claim, &mut visits);
+        let plan = self.plan_claim(&claim, &mut visits);
         self.spend_deadlock_visits(visits);
-        let judged = judged?;
-        if let ClaimPlan::One(parts) = judged {
+        let plan = plan?;
+        if let ClaimPlan::One(parts) = plan {
             return self.acquire(origin, command, &acquire.narrowed_to(parts), from, events);
         }
         let options = self.grant_options_for(command, acquire, holder);
-        let wanted = found.into_iter().zip(acquire.parts.iter());
-        let wanted =
-            wanted.map(|(at, part)| WantedLock::new(self.ensure_lock(zone, at, part), part.mode));
-        let wanted: PerLock<WantedLock> = wanted.collect();
-        if judged == ClaimPlan::Waits {
+        let claimed = found.into_iter().zip(acquire.parts.iter());
+        let claimed =
+            claimed.map(|(at, part)| WantedLock::new(self.ensure_lock(zone, at, part), part.mode));
+        let claimed: PerLock<WantedLock> = claimed.collect();
+        if plan == ClaimPlan::Waits {
             let (ticket, action) = ((origin.ticket_id(), zone), TicketAction::Take(options));
-            return Ok(self.enqueue(&wanted, ticket, acquire.wait_ms, action, from));
+            return Ok(self.enqueue(&claimed, ticket, acquire.wait_ms, action, from));
         }
-        let grant = self.grant_at_once(&wanted, options, (command, from));
+        let grant = self.grant_at_once(&claimed, options, (command, from));
         let granted = self.granted_answer(grant, acquire.parts.without_value());
         if acquire.reentrant {
-            wanted
+            claimed
                 .iter()
                 .for_each(|it| self.defer_if_next_reenters(it.lock));
         }
@@ -280,7 +280,7 @@ impl Machine {
     /// Grants locks to a claim that did not wait.
     pub(super) fn grant_at_once(
         &mut self,
-        wanted: &[WantedLock],
+        claimed: &[WantedLock],
         options: GrantOptions,
         (command, from): (&Command, RequestSource),
     ) -> Ref<Grant> {
@@ -293,7 +293,7 @@ impl Machine {
             is_reserved: false,
             options,
         };
-        self.create_grant(wanted, terms)
+        self.create_grant(claimed, terms)
     }
 
     /// The answer to a claim that gets this grant at once, and the outcome for its retries.
@@ -489,8 +489,8 @@ impl Machine {
         all: bool,
         is_known: bool,
     ) -> Result<ReleasePlan, Refusal> {
-        let given = self.zones.get(&zone).map(|zone| zone.fence);
-        if fence > given.unwrap_or_default() {
+        let highest = self.zones.get(&zone).map(|zone| zone.fence);
+        if fence > highest.unwrap_or_default() {
             return Err(Refusal::NotHeld);
         }
         let found = self.find_grant(zone, key.as_bytes(), fence);

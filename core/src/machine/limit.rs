@@ -105,9 +105,9 @@ impl Machine {
     ) -> Refusal {
         let lock = self.locks.find(zone, counter.key.as_bytes());
         // No holder is compatible with this mode, so all are shown.
-        let wanted = lock.map(|lock| WantedLock::new(lock, Mode::Exclusive));
+        let claimed = lock.map(|lock| WantedLock::new(lock, Mode::Exclusive));
         Refusal::Limited {
-            by: self.blockers(queue_key, None, wanted.into_iter()),
+            by: self.blockers(queue_key, None, claimed.into_iter()),
             limit: Box::new(LimitFull {
                 counter: counter.key.clone(),
                 max: counter.mode.to_numbers().2,
@@ -143,8 +143,8 @@ impl Machine {
             return Err(Refusal::GroupInUse { by });
         }
         if self.rules.count_in(zone) >= self.limits.rules {
-            let what = Limited::Rules;
-            return Err(Refusal::Quota { what });
+            let quota = Limited::Rules;
+            return Err(Refusal::Quota { what: quota });
         }
         Ok((new, true))
     }
@@ -190,8 +190,8 @@ impl Machine {
                 .group
                 .raw_pairs()
                 .map(|it| RawPair::find(own, it.name));
-            let given = found.map(|pair| pair.filter(|it| *it != it.to_wildcard()));
-            let values: Vec<RawPair<'_>> = given.collect::<Option<_>>()?;
+            let concrete = found.map(|pair| pair.filter(|it| *it != it.to_wildcard()));
+            let values: Vec<RawPair<'_>> = concrete.collect::<Option<_>>()?;
             Some(Key::for_counter(&limit.name, values.into_iter()))
         });
         counter.is_none_or(|it| self.items.has_group_at(by.zone, it.as_bytes()))

@@ -91,8 +91,8 @@ impl Machine {
         let sessions_max = effective_limit(self.limits.sessions, self.shared.quota(zone).sessions);
         let sessions = self.sessions.open_count_in(zone);
         if sessions - usize::from(namesake.is_some()) >= sessions_max {
-            let what = Limited::Sessions;
-            return Err(Refusal::Quota { what });
+            let quota = Limited::Sessions;
+            return Err(Refusal::Quota { what: quota });
         }
         Ok(namesake)
     }

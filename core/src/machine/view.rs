@@ -214,9 +214,9 @@ impl Machine {
             waiting: 0,
             card: None,
         });
-        let card = self.metadata.get(zone, key.as_bytes());
-        let card = card.map(LockMetadata::view);
-        LockView { card, ..view }
+        let metadata = self.metadata.get(zone, key.as_bytes());
+        let metadata = metadata.map(LockMetadata::view);
+        LockView { card: metadata, ..view }
     }
 
     /// The number of claims that wait for a lock.
@@ -241,8 +241,8 @@ impl Machine {
     ) -> impl Iterator<Item = StoredLock<'a>> + use<'a> {
         let locks = self.locks.iter_from(zone, from).map(|(_, lock)| lock);
         let mut locks = locks.take_while(move |_| !needs_data).peekable();
-        let cards = self.metadata.iter_from(zone, from);
-        let mut written = cards.map(|(_, card)| &*card.key).peekable();
+        let records = self.metadata.iter_from(zone, from);
+        let mut written = records.map(|(_, metadata)| &*metadata.key).peekable();
         core::iter::from_fn(move || {
             let next_written = written.peek().copied();
             let lock = locks.next_if(|lock| next_written.is_none_or(|key| *lock.key <= *key));
@@ -260,7 +260,7 @@ impl Machine {
     /// One of those locks.
     pub(crate) fn stored_lock(&self, zone: ZoneId, key: &[u8]) -> Option<StoredLock<'_>> {
         let lock = self.locks.get(zone, key);
-        let written = || self.metadata.get(zone, key).map(|card| &*card.key);
+        let written = || self.metadata.get(zone, key).map(|metadata| &*metadata.key);
         Some(StoredLock {
             machine: self,
             zone,
@@ -395,12 +395,12 @@ impl<'a> StoredLock<'a> {
 
     /// Its labels, in canonical form.
     pub(crate) fn labels(&self) -> &'a [u8] {
-        self.metadata().map_or(&[], |card| &card.labels)
+        self.metadata().map_or(&[], |metadata| &metadata.labels)
     }
 
     /// Its taints, in canonical form.
     pub(crate) fn taints(&self) -> &'a [u8] {
-        self.metadata().map_or(&[], |card| &card.taints)
+        self.metadata().map_or(&[], |metadata| &metadata.taints)
     }
 
     fn metadata(&self) -> Option<&'a LockMetadata> {

@@ -128,7 +128,7 @@ impl Machine {
         let queue = self.items.queue(new.zone, new.channel.queue());
         let counts = queue.map(|queue| queue.counts()).unwrap_or_default();
         let more = new.size().saturating_sub(old.map_or(0, Item::size));
-        let what = if old.is_none() && counts.items >= self.limits.queue_items {
+        let quota = if old.is_none() && counts.items >= self.limits.queue_items {
             Limited::QueueItems
         } else if counts.bytes + more > self.limits.queue_bytes {
             Limited::QueueBytes
@@ -137,7 +137,7 @@ impl Machine {
         } else {
             return Ok(());
         };
-        Err(Refusal::Quota { what })
+        Err(Refusal::Quota { what: quota })
     }
 
     /// Adds an item to the end of its channel, or updates the last one.

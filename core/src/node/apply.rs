@@ -179,8 +179,8 @@ impl Node {
             && !self.machine.shared_config().takes_clients(self.config.me());
         // The last caller may have disconnected between the confirm and this event. Then no client
         // knows of the grant.
-        let mut unheard = abandoned.filter(|_| waiters.tags.is_empty());
-        let mut is_heard = false;
+        let mut undelivered = abandoned.filter(|_| waiters.tags.is_empty());
+        let mut is_delivered = false;
         // A report of a lost answer speaks for all that waited here, so none of several may make it.
         let is_alone = waiters.tags.len() == 1;
         for (tag, (client, identity)) in waiters.tags {
@@ -189,17 +189,17 @@ impl Node {
             let barred =
                 found.and_then(|found| self.recheck_rights((&identity, waiters.zone), found));
             // A refusal says that nothing was changed, and only an anonymous grant is released at once.
-            let barred = barred.map(|why| match client {
-                RetryIdentity::None => why,
+            let barred = barred.map(|failure| match client {
+                RetryIdentity::None => failure,
                 RetryIdentity::Key(_) | RetryIdentity::Session { .. } => Failure::Unknown,
             });
-            if let Some(why) = barred.or(is_left.then_some(Failure::Unknown)) {
-                self.reply_failure(tag, why);
+            if let Some(failure) = barred.or(is_left.then_some(Failure::Unknown)) {
+                self.reply_failure(tag, failure);
                 // Another server may have told the client.
-                unheard = Some(client);
+                undelivered = Some(client);
             } else {
-                is_heard = true;
-                let asked = (
+                is_delivered = true;
+                let request = (
                     if is_alone {
                         client
                     } else {
@@ -207,10 +207,10 @@ impl Node {
                     },
                     QUEUED_CLAIM_REQUEST,
                 );
-                self.reply_decided((slot, waiters.zone), tag, asked, answer.clone());
+                self.reply_decided((slot, waiters.zone), tag, request, answer.clone());
             }
         }
-        if let (Some(client), Some(grant), false) = (unheard, granted, is_heard) {
+        if let (Some(client), Some(grant), false) = (undelivered, granted, is_delivered) {
             self.release_undelivered(client, grant, QUEUED_CLAIM_REQUEST);
         }
     }
@@ -229,11 +229,11 @@ impl Node {
         let Some(tag) = caller.tag else {
             return self.on_answer_without_caller(caller, command_id.seq, &answer);
         };
-        let asked = (caller.client, command_id.seq);
+        let request = (caller.client, command_id.seq);
         if !caller.is_request {
             // The caller of a waiting claim leaves with this answer.
             self.pending.remove_waiter(tag);
-            return self.reply_decided((slot, caller.zone), tag, asked, answer);
+            return self.reply_decided((slot, caller.zone), tag, request, answer);
         }
         if answer == Answer::Refused(Refusal::Outdated) {
             return self.repropose_late_command(tag, waiting);
@@ -252,7 +252,7 @@ impl Node {
         if let Answer::Offered { ticket } = answer {
             self.propose_internal(caller.zone, Operation::Confirm { ticket });
         } else {
-            self.reply_decided((slot, caller.zone), tag, asked, answer);
+            self.reply_decided((slot, caller.zone), tag, request, answer);
         }
     }
 
@@ -301,15 +301,15 @@ impl Node {
         }
     }
 
-    /// Answers a caller. `asked` is its client with the number of its request.
+    /// Answers a caller. `request` is its client with the number of its request.
     fn reply_decided(
         &mut self,
         (slot, zone): (Slot, ZoneId),
         tag: Tag,
-        asked: (RetryIdentity, u64),
+        request: (RetryIdentity, u64),
         mut answer: Answer,
     ) {
-        let (mut token, mut unheard, mut item) = (None, None, None);
+        let (mut token, mut undelivered, mut item) = (None, None, None);
         if let Answer::Granted(grant) = &answer
             && grant.key().kind() == KeyKind::Channel
         {
@@ -323,7 +323,7 @@ impl Node {
         }
         if let Answer::Granted(grant) = &answer {
             token = Some(self.proofs.grant_token(grant));
-            unheard = self.undelivered_report(asked, grant);
+            undelivered = self.undelivered_report(request, grant);
         } else if let Answer::SessionOpened { session, .. } = &answer {
             token = Some(self.proofs.session_secret(zone, *session));
         }
@@ -332,7 +332,7 @@ impl Node {
             token,
             item,
             slot,
-            unheard,
+            unheard: undelivered,
         };
         self.reply(tag, reply);
     }
@@ -344,9 +344,9 @@ impl Node {
         (client, request): (RetryIdentity, u64),
         grant: &Grant,
     ) -> Option<UndeliveredGrant> {
-        let is_kept = client != RetryIdentity::None && self.machine.level() >= Level::IN_TIME;
+        let is_retryable = client != RetryIdentity::None && self.machine.level() >= Level::IN_TIME;
         let has_no_end = grant.life == Lifetime::Static && grant.remaining_ms.is_none();
-        (is_kept && has_no_end).then_some(UndeliveredGrant {
+        (is_retryable && has_no_end).then_some(UndeliveredGrant {
             fence: grant.fence,
             session: client.session(),
             request,
@@ -363,8 +363,8 @@ impl Node {
                 all: true,
             })
         } else {
-            let unheard = self.undelivered_report((client, request), grant);
-            unheard.map(Operation::Unheard)
+            let report = self.undelivered_report((client, request), grant);
+            report.map(Operation::Unheard)
         };
         if let Some(operation) = operation {
             self.propose_internal(grant.zone, operation);

@@ -407,8 +407,8 @@ pub enum Admin {
 impl ClientRequest {
     /// The request itself, without [`Self::Explain`] and [`Self::Elsewhere`] around it.
     pub fn inner(&self) -> &Self {
-        if let Self::Explain { ask, .. } | Self::Elsewhere { ask, .. } = self {
-            ask.inner()
+        if let Self::Explain { ask: inner, .. } | Self::Elsewhere { ask: inner, .. } = self {
+            inner.inner()
         } else {
             self
         }

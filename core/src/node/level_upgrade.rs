@@ -107,9 +107,9 @@ impl Node {
             return Some(LevelNotice::Stored { node, level });
         }
         let is_running = |member, start| {
-            let is_heard = self.readiness.is_reachable(self.now, member);
+            let is_reachable = self.readiness.is_reachable(self.now, member);
             (member, start) == (node, boot)
-                || is_heard && self.replica.peer_boot(member) == Some(start)
+                || is_reachable && self.replica.peer_boot(member) == Some(start)
         };
         let step = || self.machine.next_upgrade_step(is_running);
         self.replica.is_leader().then(step).flatten()

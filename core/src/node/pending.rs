@@ -174,8 +174,8 @@ impl PendingCommands {
         if command_id.node != self.me || command_id.boot != self.boot {
             return None;
         }
-        let wanted = self.remove(command_id.seq);
-        let waiting = wanted.or_else(|| self.left.remove(&command_id.seq))?;
+        let active = self.remove(command_id.seq);
+        let waiting = active.or_else(|| self.left.remove(&command_id.seq))?;
         if let Some(tag) = waiting.caller.tag {
             self.by_tag.remove(tag);
         }
@@ -338,8 +338,8 @@ impl PendingCommands {
     /// Whether a command has waited so long that the log may have forgotten its number. The log
     /// remembers the last [`COMMAND_ID_WINDOW`] numbers of each server, and treats older ones as done.
     fn has_command_beyond_window(&self) -> bool {
-        let wanted = self.commands.iter().next().map(|(number, _)| number);
-        let oldest = self.left.keys().take(1).copied().chain(wanted).min();
+        let first_active = self.commands.iter().next().map(|(number, _)| number);
+        let oldest = self.left.keys().take(1).copied().chain(first_active).min();
         let behind = self.seq - oldest.unwrap_or(self.seq);
         usize::try_from(behind).is_ok_and(|behind| behind >= COMMAND_ID_WINDOW)
     }

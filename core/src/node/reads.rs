@@ -112,12 +112,12 @@ impl PendingReads {
         self.check_at = self.check_at.or(Some(born.plus(FORWARD_RETRY)));
         self.last += 1;
         let number = self.last;
-        let asked = PendingQuery {
+        let query = PendingQuery {
             question,
             born,
             number,
         };
-        self.queries.insert(tag, Box::new(asked));
+        self.queries.insert(tag, Box::new(query));
         self.fresh.push((tag, number));
     }
 
@@ -133,10 +133,10 @@ impl PendingReads {
     }
 
     /// Removes the queries that have waited at least this long.
-    fn take_expired(&mut self, now: HostTime, patience: Duration) -> Vec<Tag> {
+    fn take_expired(&mut self, now: HostTime, timeout: Duration) -> Vec<Tag> {
         let mut late = Vec::new();
-        self.queries.retain(|tag, asked| {
-            let is_late = now.since(asked.born) >= patience;
+        self.queries.retain(|tag, query| {
+            let is_late = now.since(query.born) >= timeout;
             late.extend(is_late.then_some(*tag));
             !is_late
         });
@@ -158,11 +158,11 @@ impl PendingReads {
     /// Takes back the queries that the leader has not answered in time, so that they are asked
     /// again.
     fn requeue_overdue(&mut self, now: HostTime) {
-        let patience = self.patience;
+        let timeout = self.patience;
         let is_overdue =
-            |batch: &ReadBatch| batch.at.is_none() && now.since(batch.sent_at) >= patience;
+            |batch: &ReadBatch| batch.at.is_none() && now.since(batch.sent_at) >= timeout;
         if self.batches.values().any(is_overdue) {
-            self.patience = REQUEST_TIMEOUT.min(patience * 2);
+            self.patience = REQUEST_TIMEOUT.min(timeout * 2);
             self.requeue_batches(is_overdue);
         }
     }
@@ -190,8 +190,8 @@ impl Node {
     }
 
     fn wait_until_current(&mut self, tag: Tag, question: DeferredRead) {
-        if let Err(why) = self.check_leader() {
-            return self.reply_failure(tag, why);
+        if let Err(failure) = self.check_leader() {
+            return self.reply_failure(tag, failure);
         }
         if self.reads.len() >= self.limits.queues.reads {
             return self.reply_failure(tag, Failure::Busy);
@@ -205,9 +205,9 @@ impl Node {
             return;
         }
         self.reads.nonce += 1;
-        let asked = core::mem::take(&mut self.reads.fresh);
+        let queries = core::mem::take(&mut self.reads.fresh);
         let batch = ReadBatch {
-            asked,
+            asked: queries,
             sent_at: self.now,
             at: None,
         };
@@ -225,17 +225,17 @@ impl Node {
         for (_, batch) in ready.collect::<Vec<_>>() {
             let (_, stamp) = batch.at.unwrap_or_default();
             for (tag, number) in batch.asked {
-                let Entry::Occupied(asked) = self.reads.queries.entry(tag) else {
+                let Entry::Occupied(queued) = self.reads.queries.entry(tag) else {
                     continue;
                 };
-                if asked.get().number != number {
+                if queued.get().number != number {
                     continue;
                 }
-                match asked.remove().question {
+                match queued.remove().question {
                     DeferredRead::Query(by, query) => {
                         self.serve_query(tag, (&by.0, by.1), query, stamp)
                     }
-                    DeferredRead::Number(asked) => self.reply(tag, self.unapplied_id_reply(&asked)),
+                    DeferredRead::Number(queued) => self.reply(tag, self.unapplied_id_reply(&queued)),
                     DeferredRead::Early(request) => self.on_request(tag, request),
                 }
             }
@@ -248,12 +248,12 @@ impl Node {
         if self.reads.check_at.is_none_or(|at| now < at) && !self.lacks_leader() {
             return;
         }
-        let patience = if self.lacks_leader() {
+        let timeout = if self.lacks_leader() {
             Duration::ZERO
         } else {
             REQUEST_TIMEOUT
         };
-        for tag in self.reads.take_expired(now, patience) {
+        for tag in self.reads.take_expired(now, timeout) {
             self.reply_failure(tag, Failure::NoQuorum);
         }
         self.reads.requeue_overdue(now);

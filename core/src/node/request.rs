@@ -69,9 +69,9 @@ impl Node {
         if request.has_bad_signature() {
             return Err(Failure::BadProof.into());
         }
-        if let ClientRequest::Explain { ask, is_stale } = request.ask {
-            let ask = *ask;
-            self.explain_request(tag, (Request { ask, ..*request }, user), is_stale)
+        if let ClientRequest::Explain { ask: inner, is_stale } = request.ask {
+            let inner = *inner;
+            self.explain_request(tag, (Request { ask: inner, ..*request }, user), is_stale)
         } else {
             self.route_request(tag, (request, user), deadline)
         }
@@ -107,9 +107,9 @@ impl Node {
         deadline: Deadline,
     ) -> Result<(), RejectReason> {
         let (arrived, lane) = (self.arrival_time(&request), request.lane());
-        let Request { zone, ask, .. } = &*request;
+        let Request { zone, ask: client_request, .. } = &*request;
         let zone = *zone;
-        if let ClientRequest::Admin(Admin::HandOver { to }) = ask {
+        if let ClientRequest::Admin(Admin::HandOver { to }) = client_request {
             self.replica.on_hand_over(self.now, *to, &mut self.effects);
         }
         let rates = if deadline == Deadline::MISSED {
@@ -118,10 +118,10 @@ impl Node {
             self.rate_limits_for(
                 &user,
                 (zone, user_scoped_client(&user, request.client)),
-                ask,
+                client_request,
             )
         };
-        self.attach_session_early(zone, tag, ask);
+        self.attach_session_early(zone, tag, client_request);
         let identity = request.identity();
         let by = (&identity, zone);
         let to_check = request.depends_on_rights().then(|| request.clone());
@@ -195,21 +195,21 @@ impl Node {
         Ok(command)
     }
 
-    /// Decides how to handle `ask`. Proofs are checked here, before anything is proposed. So the
+    /// Decides how to handle `request`. Proofs are checked here, before anything is proposed. So the
     /// log gets no invalid commands, and applying an entry only compares values (rule 24).
     pub(super) fn plan_request(
         &self,
         (identity, zone): (&Identity, ZoneId),
-        mut ask: ClientRequest,
+        mut request: ClientRequest,
     ) -> Result<RequestPlan, RejectReason> {
-        if let ClientRequest::OpenSession { identifier, .. } = &mut ask {
+        if let ClientRequest::OpenSession { identifier, .. } = &mut request {
             *identifier = canonicalize(identifier);
         }
-        self.check_ready(&ask)?;
-        if let Some((proof, act)) = ask.proof() {
+        self.check_ready(&request)?;
+        if let Some((proof, act)) = request.proof() {
             self.check_proof(zone, proof, act)?;
         }
-        let operation = schema!(to_operation [match ask] {
+        let operation = schema!(to_operation [match request] {
             ClientRequest::Acquire(acquire) => Operation::Acquire(acquire),
             ClientRequest::Convert(convert) => {
                 let said = convert.bound.is_some().then(|| convert.said());
@@ -249,7 +249,7 @@ impl Node {
                 return Ok(RequestPlan::Say(self.servers_reply()));
             }
             ClientRequest::Me => return Ok(RequestPlan::Say(self.whoami_reply(identity))),
-            ClientRequest::Elsewhere { ask, .. } => return self.plan_for_unknown_zone(identity, ask.inner()),
+            ClientRequest::Elsewhere { ask: request, .. } => return self.plan_for_unknown_zone(identity, request.inner()),
         });
         self.check_level(operation.required_level())?;
         Ok(RequestPlan::Propose(operation))
@@ -260,18 +260,18 @@ impl Node {
     fn plan_for_unknown_zone(
         &self,
         identity: &Identity,
-        ask: &ClientRequest,
+        request: &ClientRequest,
     ) -> Result<RequestPlan, RejectReason> {
-        let is_proof = ask.gives_back().is_some()
+        let is_proof = request.gives_back().is_some()
             || matches!(
-                ask,
+                request,
                 ClientRequest::Resume { .. }
                     | ClientRequest::CloseSession { .. }
                     | ClientRequest::Read(Query::SessionContents { .. })
             );
-        if *ask == ClientRequest::Me {
+        if *request == ClientRequest::Me {
             Ok(RequestPlan::Say(self.whoami_reply(identity)))
-        } else if *ask == ClientRequest::Servers {
+        } else if *request == ClientRequest::Servers {
             Ok(RequestPlan::Say(self.servers_reply()))
         } else if is_proof {
             Err(Failure::BadProof.into())
@@ -282,13 +282,13 @@ impl Node {
 
     /// Whether this server accepts such a request at the moment, as far as it can tell without
     /// looking at locks.
-    fn check_ready(&self, ask: &ClientRequest) -> Result<(), Failure> {
-        if let Some(why) = self.not_ready_reason()
-            && why.refuses(ask)
+    fn check_ready(&self, request: &ClientRequest) -> Result<(), Failure> {
+        if let Some(reason) = self.not_ready_reason()
+            && reason.refuses(request)
         {
-            return Err(Failure::NotReady(why));
+            return Err(Failure::NotReady(reason));
         }
-        if self.lacks_disk_space_for(ask) {
+        if self.lacks_disk_space_for(request) {
             return Err(Failure::DiskFull);
         }
         Ok(())

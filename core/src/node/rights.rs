@@ -85,8 +85,8 @@ fn right_for_targets<'a>(
     }
 }
 
-fn right_for_request(ask: &ClientRequest) -> RequiredRight<'_> {
-    schema!(needs [match ask] {
+fn right_for_request(request: &ClientRequest) -> RequiredRight<'_> {
+    schema!(needs [match request] {
         ClientRequest::Acquire(acquire) => right_for_locks(Verb::Lock, acquire.parts.iter().map(|part| &part.key)),
         ClientRequest::Convert(convert) => {
             let keys = convert.parts.iter().map(|part| &part.key);
@@ -101,7 +101,7 @@ fn right_for_request(ask: &ClientRequest) -> RequiredRight<'_> {
         }
         ClientRequest::Read(query) | ClientRequest::Stale(query) => right_for_query(query),
         ClientRequest::Watch(watch) => right_for_watch(&watch.what),
-        ClientRequest::Explain { ask, .. } | ClientRequest::Elsewhere { ask, .. } => right_for_request(ask),
+        ClientRequest::Explain { ask: request, .. } | ClientRequest::Elsewhere { ask: request, .. } => right_for_request(request),
         ClientRequest::ReportFailure { .. } => RequiredRight::Identity,
         // A session is proved by its secret.
         ClientRequest::Resume { .. } | ClientRequest::Servers | ClientRequest::Me => RequiredRight::Identity,
@@ -127,8 +127,8 @@ fn right_for_query(query: &Query) -> RequiredRight<'_> {
     }
 }
 
-fn right_for_watch(what: &Watched) -> RequiredRight<'_> {
-    match what {
+fn right_for_watch(target: &Watched) -> RequiredRight<'_> {
+    match target {
         Watched::Locks(query) => right_for_scope(&query.of),
         Watched::Position { ticket, .. } => {
             right_for_targets(Verb::Read, [], [LockOwnerRef::Ticket(*ticket)])
@@ -172,9 +172,9 @@ const fn right_for_change(change: &Change) -> RequiredRight<'_> {
 
 /// The user whose rights decide about a request. What keeps a lock needs only the right of the
 /// service, also if that has limits: a limit refuses new claims and ends no lock.
-fn effective_user<'a>(user: &'a str, ask: &ClientRequest) -> &'a str {
+fn effective_user<'a>(user: &'a str, request: &ClientRequest) -> &'a str {
     let keeps = matches!(
-        ask.inner(),
+        request.inner(),
         ClientRequest::Renew { .. } | ClientRequest::KeepAlive { .. }
     );
     if keeps { service_of(user) } else { user }
@@ -198,9 +198,9 @@ impl Request {
 
 /// Whether a trial without enforcement waives the rights for a request. Rights that were given, or the
 /// cluster's secret, outlast the trial, so these are always enforced.
-fn may_be_waived(ask: &ClientRequest) -> bool {
+fn may_be_waived(request: &ClientRequest) -> bool {
     matches!(
-        right_for_request(ask),
+        right_for_request(request),
         RequiredRight::Identity
             | RequiredRight::Locks { .. }
             | RequiredRight::Everything(Verb::Read)
@@ -211,19 +211,19 @@ impl Node {
     fn refuse_credentials(
         &mut self,
         request: &Request,
-        why: Unauthenticated,
+        reason: Unauthenticated,
         may_be_outdated: bool,
     ) -> RejectReason {
         // The API key may be newer than this configuration, and a client would discard it after a
         // refusal.
-        if may_be_outdated && why == Unauthenticated::UnknownKey {
+        if may_be_outdated && reason == Unauthenticated::UnknownKey {
             return Failure::NoQuorum.into();
         }
         // A client that sent no proof is not worth a line in the audit log.
-        if why != Unauthenticated::Nothing {
-            self.report_event(audit_log::audit_event(request, AuditReason::Unknown(why)));
+        if reason != Unauthenticated::Nothing {
+            self.report_event(audit_log::audit_event(request, AuditReason::Unknown(reason)));
         }
-        Failure::Unauthenticated(why).into()
+        Failure::Unauthenticated(reason).into()
     }
 
     /// Returns the user's name for the log, or the answer that refuses the request.
@@ -238,7 +238,7 @@ impl Node {
         let enforcement = self.machine.shared_config().rights().enforcement();
         let user = match self.authenticate(request.principal) {
             Ok(user) => user,
-            Err(why) => return Err(self.refuse_credentials(request, why, may_be_outdated)),
+            Err(reason) => return Err(self.refuse_credentials(request, reason, may_be_outdated)),
         };
         if request.on_behalf_of.is_some() && !is_of_users {
             return Err(Failure::Invalid(NO_SERVICE).into());
@@ -260,9 +260,9 @@ impl Node {
         identity.check_delegation(name).map_err(Failure::Invalid)?;
         let name = identity.effective_name(name);
         let logged = Bytes::copy_from_slice(identity.effective_name(user.name()).as_bytes());
-        let judged = self.check_rights((&name, &identity), request.zone, &request.ask);
+        let verdict = self.check_rights((&name, &identity), request.zone, &request.ask);
         let zone = self.machine.shared_config().zones().get(&request.zone);
-        let (finding, result) = match judged {
+        let (finding, result) = match verdict {
             Ok(())
                 if !is_done && self.may_name_unapplied_id((&name, request.zone), &request.ask) =>
             {
@@ -276,9 +276,9 @@ impl Node {
                 )
             }
             Err(no) if is_done => {
-                let is_told = enforcement == Enforcement::Warn;
+                let is_audited = enforcement == Enforcement::Warn;
                 (
-                    is_told.then_some(AuditReason::Waived(no.forbidden)),
+                    is_audited.then_some(AuditReason::Waived(no.forbidden)),
                     Ok(logged),
                 )
             }
@@ -286,11 +286,11 @@ impl Node {
             Err(_) if may_be_outdated && !is_stale => return Err(Failure::NoQuorum.into()),
             Err(no) => {
                 let finding = AuditReason::Refused(no.forbidden.clone());
-                let said = match no.said {
+                let rejection = match no.said {
                     Some(reply) => RejectReason::Said(Box::new(reply)),
                     None => Failure::Forbidden(Box::new(no.forbidden)).into(),
                 };
-                (Some(finding), Err(said))
+                (Some(finding), Err(rejection))
             }
         };
         if let Some(finding) = finding {
@@ -320,25 +320,25 @@ impl Node {
         &self,
         (user, identity): (&str, &Identity),
         zone: ZoneId,
-        ask: &ClientRequest,
+        request: &ClientRequest,
     ) -> Result<(), Box<Denial>> {
         let shared = self.machine.shared_config();
-        let (zone, zone_name) = if let ClientRequest::Elsewhere { zone, .. } = ask {
+        let (zone, zone_name) = if let ClientRequest::Elsewhere { zone, .. } = request {
             // For a zone that does not exist, only rules for all zones count.
             (None, zone.clone())
         } else {
             (Some(zone), self.zone_name(zone))
         };
-        let no = |verb, target, said| {
+        let no = |verb, target, masked_reply| {
             let forbidden = Forbidden {
                 user: user.into(),
                 verb,
                 target,
                 zone: zone_name.clone(),
             };
-            Err(Box::new(Denial { forbidden, said }))
+            Err(Box::new(Denial { forbidden, said: masked_reply }))
         };
-        let (verb, named, found) = match self.required_right((user, identity), zone, ask) {
+        let (verb, named, found) = match self.required_right((user, identity), zone, request) {
             RequiredRight::Identity => return Ok(()),
             RequiredRight::Secret if identity.principal == Principal::Root => return Ok(()),
             RequiredRight::Secret => return no(Verb::Admin, DeniedTarget::LetIn, None),
@@ -357,10 +357,10 @@ impl Node {
         };
         let reach = shared
             .rights()
-            .permitted_locks(effective_user(user, ask), verb, zone);
+            .permitted_locks(effective_user(user, request), verb, zone);
         let is_barred = |key: &&Key| {
             !reach.contains(key.as_bytes())
-                || ask.inner().is_rate_limited()
+                || request.inner().is_rate_limited()
                     && key.is_private_for(user, shared.rights(), &reach)
         };
         if let Some(key) = named.into_iter().find(is_barred) {
@@ -372,8 +372,8 @@ impl Node {
         let Some(zone) = zone.filter(|_| !reach.contains_all()) else {
             return Ok(());
         };
-        match self.find_denied_target((user, identity), (zone, &reach), found, ask) {
-            Some((target, said)) => no(verb, target, said),
+        match self.find_denied_target((user, identity), (zone, &reach), found, request) {
+            Some((target, masked_reply)) => no(verb, target, masked_reply),
             None => Ok(()),
         }
     }
@@ -385,12 +385,12 @@ impl Node {
         (user, identity): (&str, &Identity),
         (zone, reach): (ZoneId, &PermittedLocks<'_>),
         found: Vec<LockOwnerRef>,
-        ask: &ClientRequest,
+        request: &ClientRequest,
     ) -> Option<(DeniedTarget, Option<Reply>)> {
         let (found, lock) = found.into_iter().find_map(|found| {
             let lock = self.find_lock_out_of_scope(reach, zone, found);
             let is_beyond = lock.is_some() || self.is_idle_session(zone, found);
-            (is_beyond && self.has_grant_proof((identity, zone), found, ask))
+            (is_beyond && self.has_grant_proof((identity, zone), found, request))
                 .then_some((found, lock))
         })?;
         let rights = self.machine.shared_config().rights();
@@ -398,7 +398,7 @@ impl Node {
         Some(match lock {
             Some(lock) if sees.contains(lock.as_bytes()) => (DeniedTarget::Lock(lock), None),
             None if sees.contains_all() => (DeniedTarget::OtherLock, None),
-            Some(_) | None => (DeniedTarget::OtherLock, self.not_found_reply(found, ask)),
+            Some(_) | None => (DeniedTarget::OtherLock, self.not_found_reply(found, request)),
         })
     }
 
@@ -420,16 +420,16 @@ impl Node {
         &self,
         (user, identity): (&str, &Identity),
         zone: Option<ZoneId>,
-        ask: &'a ClientRequest,
+        request: &'a ClientRequest,
     ) -> RequiredRight<'a> {
-        if let ClientRequest::Admin(Admin::Configure(configure)) = ask.inner()
+        if let ClientRequest::Admin(Admin::Configure(configure)) = request.inner()
             && let Change::Role { node, .. } = configure.change
             && self.machine.shared_config().awaits_approval(node)
         {
             return RequiredRight::Secret; // below level 3 this admits the server
         }
-        let mut need = right_for_request(ask);
-        let (ClientRequest::Cancel { ticket }, Some(zone)) = (ask.inner(), zone) else {
+        let mut need = right_for_request(request);
+        let (ClientRequest::Cancel { ticket }, Some(zone)) = (request.inner(), zone) else {
             return need;
         };
         // The log knows only whose grant is converted, and not which user asked for the conversion.
@@ -461,10 +461,10 @@ impl Node {
         &self,
         by: (&Identity, ZoneId),
         found: LockOwnerRef,
-        ask: &ClientRequest,
+        request: &ClientRequest,
     ) -> bool {
-        let ask = ask.inner();
-        let is_of_named = || match right_for_request(ask) {
+        let request = request.inner();
+        let is_of_named = || match right_for_request(request) {
             RequiredRight::Locks { named, .. } => {
                 let mut named = named.into_iter();
                 named.any(|key| self.machine.is_grant_of_key(by.1, found, key))
@@ -472,7 +472,7 @@ impl Node {
             RequiredRight::Identity | RequiredRight::Everything(_) | RequiredRight::Secret => false,
         };
         let is_grant = matches!(found, LockOwnerRef::Grant(_));
-        (!is_grant || is_of_named()) && self.plan_request(by, ask.clone()).is_ok()
+        (!is_grant || is_of_named()) && self.plan_request(by, request.clone()).is_ok()
     }
 }
 

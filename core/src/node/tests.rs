@@ -211,8 +211,8 @@ impl World {
         Self::with_default_limits(size, None)
     }
 
-    fn with_preferred_leader(leader_at: &'static str, node: u64, place: &'static str) -> Self {
-        Self::with_default_limits(3, Some((leader_at, node, place)))
+    fn with_preferred_leader(leader_at: &'static str, node: u64, location: &'static str) -> Self {
+        Self::with_default_limits(3, Some((leader_at, node, location)))
     }
 
     fn with_default_limits(
@@ -283,8 +283,8 @@ impl World {
 
     fn config(&self, node: u64) -> Config {
         let mut members: Vec<Member> = (1..=self.size).map(member).collect();
-        if let Some((_, node, place)) = self.preferred {
-            members[node as usize - 1].location = place.into();
+        if let Some((_, node, location)) = self.preferred {
+            members[node as usize - 1].location = location.into();
         }
         let mut shared =
             SharedConfig::genesis(crate::base::ids::ClusterId([9; 16]), members).unwrap();
@@ -460,15 +460,15 @@ impl World {
         }
     }
 
-    fn submit(&mut self, node: u64, client: RetryIdentity, ask: ClientRequest) -> Tag {
-        let (tag, input) = self.request(client, ask);
+    fn submit(&mut self, node: u64, client: RetryIdentity, request: ClientRequest) -> Tag {
+        let (tag, input) = self.request(client, request);
         self.step(node, input);
         self.deliver();
         tag
     }
 
     /// Makes a request without sending it.
-    fn request(&mut self, client: RetryIdentity, ask: ClientRequest) -> (Tag, Input) {
+    fn request(&mut self, client: RetryIdentity, body: ClientRequest) -> (Tag, Input) {
         self.tags += 1;
         let tag = Tag {
             conn: 1,
@@ -483,7 +483,7 @@ impl World {
             from: None,
             claimant: None,
             timing: RequestTiming::default(),
-            ask,
+            ask: body,
         };
         (tag, Input::request(tag, request))
     }

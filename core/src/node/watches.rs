@@ -100,19 +100,19 @@ impl Node {
         &mut self,
         tag: Tag,
         (identity, zone): (&Identity, ZoneId),
-        Watch { mut what, wait_ms }: Watch,
+        Watch { what: mut target, wait_ms }: Watch,
     ) -> Result<(), Failure> {
         if self.watches.len() >= self.limits.queues.watches {
             return Err(Failure::Busy);
         }
         let applied = EventId::end_of(self.machine.applied());
-        if let Watched::Locks(query) = &mut what {
+        if let Watched::Locks(query) = &mut target {
             // A client that watched at a server that is ahead misses nothing here.
             query.after.get_or_insert(applied);
         }
         let wait = Duration::from_millis(wait_ms.min(WATCH_MS_MAX));
         let by = (identity.clone(), zone);
-        self.watches.watchers.add(tag, by, what, wait);
+        self.watches.watchers.add(tag, by, target, wait);
         self.check_due_watchers();
         Ok(())
     }
@@ -193,8 +193,8 @@ impl Node {
     fn check_watcher_events(&self, watcher: &Watcher) -> WatcherCheck {
         let by = watcher.requester();
         let sight = self.permitted_locks(by, Verb::Read);
-        if let Err(why) = self.check_watcher_rights(by, &watcher.what, sight.as_ref()) {
-            return WatcherCheck::Answer(Reply::Failed(why));
+        if let Err(failure) = self.check_watcher_rights(by, &watcher.what, sight.as_ref()) {
+            return WatcherCheck::Answer(Reply::Failed(failure));
         }
         match &watcher.what {
             Watched::Locks(query) => {
@@ -218,11 +218,11 @@ impl Node {
 
     fn position_reply(&self, by: (&Identity, ZoneId), ticket: TicketId) -> Reply {
         let stamp = self.machine.stamp();
-        let place = self.machine.position_view_without_eta(by.1, ticket, stamp);
-        let place = place.filter(|_| !self.is_ticket_hidden(by, ticket));
+        let position = self.machine.position_view_without_eta(by.1, ticket, stamp);
+        let position = position.filter(|_| !self.is_ticket_hidden(by, ticket));
         match self.machine.is_ticket_id_applied(ticket) {
             true => Reply::Position {
-                place,
+                place: position,
                 slot: self.machine.applied(),
                 stamp,
             },
@@ -234,7 +234,7 @@ impl Node {
     /// After entries were applied, answers the watchers of single locks now, and the others soon.
     pub(super) fn notify_watchers(&mut self) {
         let applied = EventId::end_of(self.machine.applied());
-        let told = core::mem::replace(&mut self.watches.told, applied);
+        let notified = core::mem::replace(&mut self.watches.told, applied);
         let watchers = &mut self.watches.watchers;
         if watchers.has_multi_lock_watchers() {
             let soon = self.now.plus(WATCH_PAUSE);
@@ -244,13 +244,13 @@ impl Node {
             return;
         }
         for (zone, history) in self.machine.histories() {
-            if history.last_forgotten() > told {
+            if history.last_forgotten() > notified {
                 // More happened at once than the history holds.
-                watchers.make_locks_due(Some(zone), told);
+                watchers.make_locks_due(Some(zone), notified);
                 continue;
             }
-            for head in history.events_after(told) {
-                watchers.make_lock_due(zone, history.key(head), told);
+            for head in history.events_after(notified) {
+                watchers.make_lock_due(zone, history.key(head), notified);
             }
         }
         self.check_due_watchers();
@@ -260,8 +260,8 @@ impl Node {
     /// not know what happened before.
     pub(super) fn check_all_watchers(&mut self) {
         let applied = EventId::end_of(self.machine.applied());
-        let told = core::mem::replace(&mut self.watches.told, applied);
-        self.watches.watchers.make_locks_due(None, told);
+        let notified = core::mem::replace(&mut self.watches.told, applied);
+        self.watches.watchers.make_locks_due(None, notified);
         self.watches.watchers.make_multi_lock_due();
         self.check_due_watchers();
     }

@@ -522,8 +522,8 @@ impl Write {
         if value > VALUE_BYTES_MAX {
             return Err("the value is too long");
         }
-        let says_nothing = self.value.is_none() && self.labels.is_none() && self.taints.is_none();
-        if says_nothing {
+        let is_empty = self.value.is_none() && self.labels.is_none() && self.taints.is_none();
+        if is_empty {
             return Err("the request has no value, labels or taints to write");
         }
         Ok(())

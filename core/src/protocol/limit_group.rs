@@ -53,8 +53,8 @@ impl Group {
     /// The pairs, ordered by name. `None` accepts every value.
     pub fn pairs(&self) -> Vec<(String, Option<Value>)> {
         let pairs = self.0.pairs().into_iter();
-        let given = |value| Some(value).filter(|value| *value != ANY);
-        pairs.map(|(name, value)| (name, given(value))).collect()
+        let specific = |value| Some(value).filter(|value| *value != ANY);
+        pairs.map(|(name, value)| (name, specific(value))).collect()
     }
 
     /// The warning for an override with this group, if one of its names may be mistyped: it gives a

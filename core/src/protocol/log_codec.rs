@@ -80,7 +80,7 @@ impl CodecError {
             Self::Parts(PartsError::TooLong { .. }) => {
                 "the names of its locks are too long in total"
             }
-            Self::Invalid(what) => what,
+            Self::Invalid(reason) => reason,
         }
     }
 }

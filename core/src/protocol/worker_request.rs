@@ -137,7 +137,7 @@ impl WorkerRequest {
             );
         }
         check_name(pairs.queue)?;
-        let what = "a claim for an item needs a known order in _take, and a valid selector";
-        pairs.parse().map(drop).ok_or(what)
+        let reason = "a claim for an item needs a known order in _take, and a valid selector";
+        pairs.parse().map(drop).ok_or(reason)
     }
 }

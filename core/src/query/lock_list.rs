@@ -177,8 +177,8 @@ pub(crate) fn lock_text_bytes(view: &LockView) -> usize {
     });
     let waiters = view.waiters.iter().map(|waiter| waiter.holder.len());
     let people = holders.chain(waiters).map(|name| name + ROW_BYTES);
-    let card = view.card.as_ref().map_or(0, |card| {
-        card.value.len() + card.labels.as_bytes().len() + card.taints.as_bytes().len()
+    let metadata = view.card.as_ref().map_or(0, |metadata| {
+        metadata.value.len() + metadata.labels.as_bytes().len() + metadata.taints.as_bytes().len()
     });
-    view.key.as_bytes().len() + card + people.sum::<usize>()
+    view.key.as_bytes().len() + metadata + people.sum::<usize>()
 }

@@ -173,7 +173,7 @@ fn parse_round_robin(rest: &str) -> Result<SortBy, SelectorError> {
         Some("") => Ok(SortBy::default()),
         Some(last) => Key::from_text(last)
             .map(SortBy::RoundRobin)
-            .map_err(|why| SelectorError::Key { offset, why }),
+            .map_err(|error| SelectorError::Key { offset, why: error }),
     }
 }
 

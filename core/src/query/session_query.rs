@@ -207,8 +207,8 @@ impl SessionRows<'_> {
             self.grant = Some((id, fence));
             ready!(budget.poll());
         }
-        let mut wanted = reader.machine.session_keys_requested(session);
-        Poll::Ready(wanted.any(|key| reader.can_see(key, budget)))
+        let mut requested = reader.machine.session_keys_requested(session);
+        Poll::Ready(requested.any(|key| reader.can_see(key, budget)))
     }
 }
 

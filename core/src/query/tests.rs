@@ -135,15 +135,15 @@ fn pages_of_a_choice_follow_each_other_in_any_order() {
                 break;
             }
         }
-        let wanted = keys.iter().map(|key| Key::from_text(key).unwrap());
+        let expected = keys.iter().map(|key| Key::from_text(key).unwrap());
         let meant = |key: &Key| listing.selector.as_ref().unwrap().matches(key.as_bytes());
-        let mut wanted: Vec<Key> = wanted.filter(meant).collect();
-        wanted.sort_by_key(|key| {
+        let mut expected: Vec<Key> = expected.filter(meant).collect();
+        expected.sort_by_key(|key| {
             let mut rank = Vec::new();
             listing.order.write_rank(key.as_bytes(), 0, &mut rank);
             rank
         });
-        assert_eq!(seen, wanted, "{order}");
+        assert_eq!(seen, expected, "{order}");
         assert_eq!(seen.len(), 29);
     }
 }

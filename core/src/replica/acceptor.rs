@@ -112,11 +112,11 @@ impl Acceptor {
     /// The maximum size of the part of a promise that begins at `first`. A part that is requested
     /// again keeps its size.
     fn promise_part_bytes(&mut self, ballot: Ballot, first: Slot) -> usize {
-        let before = self.told.filter(|told| told.ballot == ballot);
-        let bytes_max = before.map_or(FIRST_PART_BYTES, |told| {
-            let is_next = first > told.first;
-            let more = if is_next { told.bytes_max / 2 } else { 0 };
-            told.bytes_max.saturating_add(more)
+        let before = self.told.filter(|part| part.ballot == ballot);
+        let bytes_max = before.map_or(FIRST_PART_BYTES, |part| {
+            let is_next = first > part.first;
+            let more = if is_next { part.bytes_max / 2 } else { 0 };
+            part.bytes_max.saturating_add(more)
         });
         self.told = Some(SentPromisePart {
             ballot,
@@ -472,17 +472,17 @@ impl Replica {
 
     /// Refuses an accept or a prepare. It sends the same refusal only once per `RANK_DELAY`, since
     /// one lost frame causes many gaps.
-    fn send_nack(&mut self, to: NodeId, ballot: Ballot, want: Slot, out: &mut Vec<Effect>) {
+    fn send_nack(&mut self, to: NodeId, ballot: Ballot, missing: Slot, out: &mut Vec<Effect>) {
         let promised = self.acceptor.promised;
         let recent = self.acceptor.nacked.is_some_and(|(slot, at)| {
-            slot == want && ballot == promised && self.now.since(at) < RANK_DELAY
+            slot == missing && ballot == promised && self.now.since(at) < RANK_DELAY
         });
         if !recent && to != self.config.me() {
-            self.acceptor.nacked = Some((want, self.now));
+            self.acceptor.nacked = Some((missing, self.now));
             let message = Message::Nack {
                 ballot,
                 promised,
-                want,
+                want: missing,
             };
             out.push(Effect::Send {
                 to,

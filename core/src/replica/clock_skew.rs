@@ -54,26 +54,26 @@ impl SkewDetector {
         }
     }
 
-    /// Takes the answer `clock_ns` of `node` to the round `number`, which was sent at `asked`. The
+    /// Takes the answer `clock_ns` of `node` to the round `number`, which was sent at `sent_at`. The
     /// answer arrived at `now`.
     pub(super) fn on_peer_clock(
         &mut self,
         node: NodeId,
         clock_ns: u64,
-        (number, asked): (u64, HostTime),
+        (number, sent_at): (u64, HostTime),
         now: HostTime,
     ) {
-        if now.since(asked) > ROUND_TRIP_MAX {
+        if now.since(sent_at) > ROUND_TRIP_MAX {
             return;
         }
         self.close_rounds(|round| now.since(round.asked) > ROUND_TRIP_MAX);
         if self.open.back().is_none_or(|last| last.number < number) {
             self.close_rounds(|_| false);
-            let shown = BTreeMap::new();
+            let readings = BTreeMap::new();
             self.open.push_back(ClockSample {
                 number,
-                asked,
-                shown,
+                asked: sent_at,
+                shown: readings,
             });
         }
         let mut open = self.open.iter_mut();

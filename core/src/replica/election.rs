@@ -239,10 +239,10 @@ impl Replica {
     /// Whether a majority of the voters, including this server, answers.
     pub(super) fn can_reach_quorum(&self) -> bool {
         let me = usize::from(self.config.is_voter(self.config.me()));
-        let heard = self
+        let reachable = self
             .voting_peers()
             .filter(|(_, peer)| self.is_reachable(peer));
-        heard.count() + me >= self.config.quorum()
+        reachable.count() + me >= self.config.quorum()
     }
 
     /// The peers that vote, with what is known of them.

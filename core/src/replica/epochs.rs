@@ -129,18 +129,18 @@ impl Replica {
         };
         // A server that is down would still count in the next epoch, and one more failure would
         // stop the cluster.
-        let is_heard = |leading: &LeaderState, node| {
-            let heard_at = peers.get(&node).and_then(|peer| peer.heard_at);
+        let is_reachable = |leading: &LeaderState, node| {
+            let answered_at = peers.get(&node).and_then(|peer| peer.heard_at);
             // An acknowledgement in this leadership shows that the server answered since it began.
-            let has_said = leading.acked_slot(node, me) > Slot::new(0);
-            let heard_at = heard_at.max(has_said.then_some(leading.since));
-            node == me || heard_at.is_some_and(|at| now.since(at) <= CHECK_QUORUM)
+            let has_acked = leading.acked_slot(node, me) > Slot::new(0);
+            let answered_at = answered_at.max(has_acked.then_some(leading.since));
+            node == me || answered_at.is_some_and(|at| now.since(at) <= CHECK_QUORUM)
         };
         // A newcomer that never acknowledged anything has nothing, however short the log is.
         let ready = |node| {
             let has_come = leading.acked_slot(node, me) > Slot::new(0) && has_base(node);
             has_come
-                && is_heard(leading, node)
+                && is_reachable(leading, node)
                 && leading.lag(node).is_some_and(|lag| lag <= lag_max)
         };
         let Some(next) = shared.next_membership(last.next(), ready) else {
@@ -159,7 +159,7 @@ impl Replica {
             EpochEndPhase::Waits(_) => {}
         }
         let has = |node| {
-            if has_base(node) && is_heard(leading, node) {
+            if has_base(node) && is_reachable(leading, node) {
                 leading.acked_slot(node, me)
             } else {
                 Slot::new(0)
@@ -210,11 +210,11 @@ impl Replica {
             "an epoch ends when its stop-sign is decided"
         );
         self.log.drop_undecided();
-        let led_before = ended.as_ref().is_some_and(|turn| turn.led);
+        let was_leader = ended.as_ref().is_some_and(|turn| turn.led);
         self.epoch_change.ended = Some(EndedEpoch {
             next,
             records: self.records,
-            led: self.is_leader() || led_before,
+            led: self.is_leader() || was_leader,
         });
     }
 
@@ -242,9 +242,9 @@ impl Replica {
         if !is_durable || self.acceptor.is_writing_superblock() {
             return;
         }
-        if let Some(EndedEpoch { next, led, .. }) = self.epoch_change.ended.take() {
+        if let Some(EndedEpoch { next, led: was_leader, .. }) = self.epoch_change.ended.take() {
             self.acceptor.begin_epoch(&next, out);
-            self.epoch_change.begins = Some((next, led));
+            self.epoch_change.begins = Some((next, was_leader));
         }
     }
 

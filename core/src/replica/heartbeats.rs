@@ -159,15 +159,15 @@ impl Replica {
         // A voter that promised a higher ballot, durably or not, no longer confirms this leader.
         if pong.promised <= ballot && pong.round >= first_round && pong.round > peer.confirmed {
             peer.confirmed = pong.round;
-            if let Some(asked) = self.rounds.sent_at(pong.round) {
-                let round = (pong.round, asked);
+            if let Some(sent_at) = self.rounds.sent_at(pong.round) {
+                let round = (pong.round, sent_at);
                 leading
                     .clocks
                     .on_peer_clock(from, pong.clock_ns, round, now);
                 if self.config.is_voter(from) {
                     leading
                         .clock
-                        .on_voter_clock(from, pong.clock_ns, asked, now);
+                        .on_voter_clock(from, pong.clock_ns, sent_at, now);
                 }
             }
             self.confirm_rounds(out);

@@ -18,8 +18,8 @@ pub struct QueueUsage {
 }
 
 impl QueueUsage {
-    pub(crate) const fn new(what: &'static str, now: usize, most: usize) -> Self {
-        Self { what, now, most }
+    pub(crate) const fn new(name: &'static str, now: usize, most: usize) -> Self {
+        Self { what: name, now, most }
     }
 }
 

@@ -144,12 +144,12 @@ impl PromiseTally {
 
     /// Returns the evidence if a quorum of promises is complete, and the tally otherwise.
     pub(super) fn try_into_quorum(self) -> Result<PromiseQuorum, Self> {
-        let whole = self.promises.values().filter(|given| given.is_complete());
+        let whole = self.promises.values().filter(|promise| promise.is_complete());
         if whole.count() < self.quorum {
             return Err(self);
         }
         let promises = self.promises.into_iter();
-        let whole = promises.filter(|(_, given)| given.is_complete());
+        let whole = promises.filter(|(_, promise)| promise.is_complete());
         Ok(PromiseQuorum::choose_values(self.ballot, whole.collect()))
     }
 }
@@ -176,9 +176,9 @@ impl PromiseQuorum {
         let richest = richest.map(|(node, _)| *node);
         // Time belongs to a log. A leader that was deposed since may have gone on alone and ahead
         // of time, and leases granted in between would lose the difference.
-        let heard = promises.iter().map(|(_, given)| given.heard).max();
-        let mut stamp = heard.unwrap_or_default().stamp;
-        let started = promises.iter().map(|(_, given)| given.started).max();
+        let observed = promises.iter().map(|(_, promise)| promise.heard).max();
+        let mut stamp = observed.unwrap_or_default().stamp;
+        let started = promises.iter().map(|(_, promise)| promise.started).max();
         let started = started.unwrap_or_default();
         let mut best: BTreeMap<Slot, AcceptedReport> = BTreeMap::new();
         let reports = promises

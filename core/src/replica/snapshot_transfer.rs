@@ -159,11 +159,11 @@ struct SnapshotRequest {
 }
 
 impl SnapshotRequest {
-    const fn new(due: Slot, ask_at: HostTime) -> Self {
+    const fn new(due: Slot, send_at: HostTime) -> Self {
         Self {
             from: due,
             due,
-            ask_at,
+            ask_at: send_at,
             asked: None,
             rests_until: HostTime::ZERO,
             rest: SNAPSHOT_REQUEST_EVERY,
@@ -206,8 +206,8 @@ impl SnapshotTransfer {
     /// The number of chunks that have arrived and are not written.
     pub(super) fn unwritten_chunks(&self) -> usize {
         self.incoming.as_ref().map_or(0, |incoming| {
-            let given = incoming.next.saturating_sub(incoming.stored);
-            incoming.held.len() + usize::try_from(given).unwrap_or(usize::MAX)
+            let unwritten = incoming.next.saturating_sub(incoming.stored);
+            incoming.held.len() + usize::try_from(unwritten).unwrap_or(usize::MAX)
         })
     }
 
@@ -219,8 +219,8 @@ impl SnapshotTransfer {
 
     /// The number of chunks of the snapshot `id`, if this server has it.
     fn chunk_count(&self, id: SnapshotId) -> Option<u32> {
-        let mut kept = self.newest.iter().chain(&self.older);
-        let known = kept.find(|kept| kept.id == id).map(|kept| kept.chunks);
+        let mut snapshot = self.newest.iter().chain(&self.older);
+        let known = snapshot.find(|snapshot| snapshot.id == id).map(|snapshot| snapshot.chunks);
         known.or_else(|| self.pins.chunk_count(id))
     }
 }
@@ -255,15 +255,15 @@ impl Replica {
             .newest_snapshot()
             .is_none_or(|newest| newest.slot < due)
         {
-            let ask_at = self.now.plus(SNAPSHOT_REQUEST_EVERY);
-            self.transfer.request = Some(SnapshotRequest::new(due, ask_at));
+            let send_at = self.now.plus(SNAPSHOT_REQUEST_EVERY);
+            self.transfer.request = Some(SnapshotRequest::new(due, send_at));
         }
     }
 
     /// Takes the host's report that the disk no longer has this snapshot. It is no longer offered.
     pub fn on_snapshot_lost(&mut self, id: SnapshotId) {
         let transfer = &mut self.transfer;
-        let is_other = |kept: &DurableSnapshot| kept.id != id;
+        let is_other = |snapshot: &DurableSnapshot| snapshot.id != id;
         transfer.pins.on_snapshot_lost(id);
         transfer.older = transfer.older.filter(is_other);
         transfer.newest = transfer.newest.filter(is_other);
@@ -296,7 +296,7 @@ impl Replica {
 
     /// The newest durable snapshot of this server.
     pub fn newest_snapshot(&self) -> Option<SnapshotId> {
-        self.transfer.newest.map(|kept| kept.id)
+        self.transfer.newest.map(|snapshot| snapshot.id)
     }
 
     /// Whether a snapshot is on its way that has missing entries. While this server fetches one
@@ -385,8 +385,8 @@ impl Replica {
 
     fn is_offer_useful(&self, OfferedSnapshot { id, chunks, .. }: OfferedSnapshot) -> bool {
         let rests = self.transfer.rests_until.is_some_and(|at| self.now < at);
-        let is_wanted = id.slot > self.log.decided() || self.transfer.is_requested(id, self.now);
-        is_wanted && chunks > 0 && !rests
+        let is_needed = id.slot > self.log.decided() || self.transfer.is_requested(id, self.now);
+        is_needed && chunks > 0 && !rests
     }
 
     /// Begins to fetch a snapshot, and abandons the current one.
@@ -413,8 +413,8 @@ impl Replica {
         let Some(incoming) = &mut self.transfer.incoming else {
             return;
         };
-        let is_asked = incoming.id == id && (incoming.next..incoming.asked).contains(&index);
-        if !is_asked || bytes.len() > SNAPSHOT_CHUNK_BYTES {
+        let is_requested = incoming.id == id && (incoming.next..incoming.asked).contains(&index);
+        if !is_requested || bytes.len() > SNAPSHOT_CHUNK_BYTES {
             return;
         }
         incoming.held.insert(index, bytes);
@@ -473,8 +473,8 @@ impl Replica {
         let later = self.config.peers().find(|peer| Some(*peer) > request.asked);
         request.asked = later.or_else(|| self.config.peers().next());
         request.ask_at = now.plus(SNAPSHOT_REQUEST_EVERY);
-        let SnapshotRequest { from, asked, .. } = *request;
-        if let Some(peer) = asked {
+        let SnapshotRequest { from, asked: last_peer, .. } = *request;
+        if let Some(peer) = last_peer {
             out.push(Effect::send(peer, Message::SnapshotWanted { from }));
         }
     }
@@ -501,12 +501,12 @@ impl Replica {
 
     /// The peers that answer pings, or all peers if none does.
     fn reachable_peers_or_all(&self) -> Vec<NodeId> {
-        let hears = |node: &NodeId| {
+        let is_reachable = |node: &NodeId| {
             self.peers
                 .get(node)
                 .is_some_and(|peer| self.is_reachable(peer))
         };
-        let there: Vec<NodeId> = self.config.peers().filter(hears).collect();
+        let there: Vec<NodeId> = self.config.peers().filter(is_reachable).collect();
         if there.is_empty() {
             return self.config.peers().collect();
         }

@@ -139,11 +139,11 @@ pub struct WrongField {
     pub(super) found: u64,
 }
 
-/// Checks that the field `what` has the value that it must have.
-pub(super) fn check_field(what: &'static str, expected: u64, found: u64) -> Result<(), WrongField> {
+/// Checks that the field `field` has the value that it must have.
+pub(super) fn check_field(field: &'static str, expected: u64, found: u64) -> Result<(), WrongField> {
     if expected != found {
         return Err(WrongField {
-            what,
+            what: field,
             expected,
             found,
         });

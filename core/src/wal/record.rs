@@ -191,13 +191,13 @@ pub(super) fn read_header_at(
     first: Lsn,
     seed: u32,
 ) -> Result<RecordHeader, DamageKind> {
-    let room = bytes.len().saturating_sub(offset);
+    let remaining = bytes.len().saturating_sub(offset);
     let head = bytes
         .get(offset..)
         .and_then(|rest| rest.first_chunk::<HEAD_BYTES>())
         .ok_or(DamageKind::Length {
             len: to_u64(HEAD_BYTES),
-            room: to_u64(room),
+            room: to_u64(remaining),
         })?;
     let head = RecordHeader::decode(head, seed)?;
     let expected = Lsn::new(first.get() + to_u64(offset));

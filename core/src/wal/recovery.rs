@@ -346,7 +346,7 @@ impl Recovery {
         start: GroupStart,
         whole: IntactGroup<'_>,
     ) -> Result<(), LogDamage> {
-        let wrong_seal = |what| Err(segment.damage_at(start.at, None, DamageKind::Seal(what)));
+        let wrong_seal = |reason| Err(segment.damage_at(start.at, None, DamageKind::Seal(reason)));
         if whole.seal.number != at.groups + 1 {
             return wrong_seal("its number is not the next");
         }
@@ -359,8 +359,8 @@ impl Recovery {
             let slot = Some(found.head.slot);
             let damage = |problem| segment.damage_at(*offset, slot, problem);
             self.check_promise(found).map_err(damage)?;
-            let place = damage(DamageKind::Missing);
-            self.winners.add_record(found, place).map_err(damage)?;
+            let location = damage(DamageKind::Missing);
+            self.winners.add_record(found, location).map_err(damage)?;
         }
         let span = GroupExtent {
             segment: segment.number,

@@ -89,7 +89,7 @@ impl SegmentHeader {
         if self.identity != expected.identity {
             return Err(DamageKind::SegmentHeader("it belongs to another log"));
         }
-        let check = |what, field: fn(&Self) -> u64| check_field(what, field(expected), field(self));
+        let check = |name, field: fn(&Self) -> u64| check_field(name, field(expected), field(self));
         check("the segment's number", |of| of.number.get())?;
         // The header is intact, so the file is wrong.
         check_field("the segment's length", self.bytes, expected.bytes)?;

@@ -131,7 +131,7 @@ impl ChunkIndex {
         index: u32,
         bytes: &'b [u8],
     ) -> Result<&'b [u8], SnapshotDamage> {
-        let offset = self.chunk_range(index).map_or(0, |place| place.offset);
+        let offset = self.chunk_range(index).map_or(0, |range| range.offset);
         let damage = |problem| SnapshotDamage {
             id: self.id,
             offset,
@@ -194,8 +194,8 @@ impl PieceHeader {
         })
     }
 
-    fn check_number(self, what: &'static str, expected: u32) -> Result<(), SnapshotProblem> {
-        Ok(check_field(what, expected.into(), self.number.into())?)
+    fn check_number(self, field: &'static str, expected: u32) -> Result<(), SnapshotProblem> {
+        Ok(check_field(field, expected.into(), self.number.into())?)
     }
 
     fn check(self, seed: u32, payload: &[u8]) -> Result<(), SnapshotProblem> {
@@ -384,8 +384,8 @@ impl SnapshotReader {
 
     /// The number of bytes to pass to [`Self::feed`] next, at most [`CHUNK_BYTES_MAX`].
     pub fn bytes_needed(&self) -> Result<usize, SnapshotDamage> {
-        let room = self.file_bytes.saturating_sub(self.at);
-        let wanted = match self.state {
+        let remaining = self.file_bytes.saturating_sub(self.at);
+        let needed = match self.state {
             ReadPhase::Header => HEADER_BYTES,
             ReadPhase::Head => PIECE_HEAD_BYTES,
             ReadPhase::Payload(head) => to_usize(head.len),
@@ -397,14 +397,14 @@ impl SnapshotReader {
                 })));
             }
         };
-        let most = room.min(to_u64(CHUNK_BYTES_MAX));
-        if to_u64(wanted) > most {
+        let most = remaining.min(to_u64(CHUNK_BYTES_MAX));
+        if to_u64(needed) > most {
             return Err(self.damage(SnapshotProblem::Length {
-                wanted: to_u64(wanted),
+                wanted: to_u64(needed),
                 room: most,
             }));
         }
-        Ok(wanted)
+        Ok(needed)
     }
 
     /// Takes the bytes that it wanted. Returns a chunk's payload if they were one.

@@ -46,8 +46,8 @@ impl SlowSyncDetector {
     fn update_is_slow(&mut self) {
         let mut sorted = self.durations.clone();
         sorted.sort_unstable();
-        let place = (sorted.len() * 99).div_ceil(100).saturating_sub(1);
-        let p99 = sorted.get(place).copied().unwrap_or_default();
+        let index = (sorted.len() * 99).div_ceil(100).saturating_sub(1);
+        let p99 = sorted.get(index).copied().unwrap_or_default();
         let limit = if self.is_slow { FAST } else { SLOW };
         self.is_slow = p99 > limit;
     }

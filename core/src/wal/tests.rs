@@ -215,9 +215,9 @@ fn flip_everywhere(log: &WrittenLog, step: usize) {
         for byte in (at..at + group.bytes.len()).step_by(step) {
             let bit = 1 << (byte % 8);
             image.segment(group.segment)[byte] ^= bit;
-            let what = image.recover();
+            let result = image.recover();
             image.segment(group.segment)[byte] ^= bit;
-            let Err(damage) = what else {
+            let Err(damage) = result else {
                 panic!(
                     "byte {byte} of segment {} was flipped, unseen",
                     group.segment

@@ -314,8 +314,8 @@ impl LogWriter {
         let mut bytes = if opens {
             let header = self.at.segment_header(self.identity, self.boot).encode();
             chain = crc_over(chain, &[&header]);
-            if let Some(place) = bytes.get_mut(..SECTOR_BYTES) {
-                place.copy_from_slice(&header);
+            if let Some(sector) = bytes.get_mut(..SECTOR_BYTES) {
+                sector.copy_from_slice(&header);
             }
             bytes
         } else {

@@ -116,8 +116,8 @@ impl Clients {
         });
         self.waiting = lines.collect();
         let written = at.locks.iter().filter_map(|(zone, lock)| {
-            let card = lock.card.as_ref()?;
-            Some((*zone, lock.key.clone(), card.version))
+            let metadata = lock.card.as_ref()?;
+            Some((*zone, lock.key.clone(), metadata.version))
         });
         self.written = written.collect();
         self.update_callers(at);
@@ -133,11 +133,11 @@ impl Clients {
         for event in events {
             match event {
                 Event::Answered { command_id, answer } => {
-                    let asked = commands
+                    let request = commands
                         .iter()
                         .find(|command| command.command_id == *command_id);
-                    if let Some(asked) = asked {
-                        self.on_answer(asked, answer);
+                    if let Some(request) = request {
+                        self.on_answer(request, answer);
                     }
                 }
                 Event::Ended {
@@ -155,25 +155,25 @@ impl Clients {
         }
     }
 
-    fn on_answer(&mut self, asked: &Command, answer: &Answer) {
+    fn on_answer(&mut self, request: &Command, answer: &Answer) {
         match answer {
             Answer::Granted(grant) => self.on_grant(grant),
-            Answer::Offered { ticket } => self.requests.push((*ticket, asked.command_id)),
+            Answer::Offered { ticket } => self.requests.push((*ticket, request.command_id)),
             Answer::Queued { ticket, .. } => {
-                self.on_ticket(asked.zone, *ticket);
-                self.requests.push((*ticket, asked.command_id));
-                if let Operation::Convert(convert) = &asked.operation {
-                    self.changes = Some((asked.zone, convert.fence));
-                    let session = self.session_with(asked.zone, convert.fence);
-                    let converts = session.map(|id| (asked.zone, *ticket, id));
+                self.on_ticket(request.zone, *ticket);
+                self.requests.push((*ticket, request.command_id));
+                if let Operation::Convert(convert) = &request.operation {
+                    self.changes = Some((request.zone, convert.fence));
+                    let session = self.session_with(request.zone, convert.fence);
+                    let converts = session.map(|id| (request.zone, *ticket, id));
                     self.converts.extend(converts);
                 }
             }
             Answer::Forced {
                 fence, hard: false, ..
-            } => self.changes = Some((asked.zone, *fence)),
+            } => self.changes = Some((request.zone, *fence)),
             Answer::Configured { mark } => self.configured = self.configured.max(mark.change),
-            Answer::SessionOpened { session, .. } => self.on_session_opened(asked, *session),
+            Answer::SessionOpened { session, .. } => self.on_session_opened(request, *session),
             _ => {}
         }
     }
@@ -202,10 +202,10 @@ impl Clients {
         }
     }
 
-    fn on_session_opened(&mut self, asked: &Command, session: SessionId) {
-        let zone = asked.zone;
+    fn on_session_opened(&mut self, request: &Command, session: SessionId) {
+        let zone = request.zone;
         let threads = matches!(
-            asked.operation,
+            request.operation,
             Operation::OpenSession { threads: true, .. }
         );
         if self.known.sessions.contains(&(zone, session)) {
@@ -217,38 +217,38 @@ impl Clients {
 
     /// The command that a drawn request means in an entry of this time. `None` if nothing exists
     /// yet that it could refer to.
-    pub(crate) fn command(&mut self, asked: &TimedRequest, now: u64) -> Option<Command> {
-        let ask = &asked.ask;
-        if let RequestSpec::Forwarded { nth } = ask {
+    pub(crate) fn command(&mut self, timed: &TimedRequest, now: u64) -> Option<Command> {
+        let spec = &timed.ask;
+        if let RequestSpec::Forwarded { nth } = spec {
             return self.nth_sent(*nth).cloned();
         }
-        let mut command = match ask {
+        let mut command = match spec {
             RequestSpec::Again { nth, how } => self.retry_command(*nth, how)?,
-            _ => self.request(ask)?,
+            _ => self.request(spec)?,
         };
         if self.is_busy(&command) {
             return None;
         }
-        let command_id = self.command_id(ask);
+        let command_id = self.command_id(spec);
         // Only the server that took a request reports that its client is gone.
         let node = match command.operation {
             Operation::Unheard { .. } => command.command_id.node,
             _ => command_id.node,
         };
         command.command_id = CommandId { node, ..command_id };
-        self.set_times(&mut command, asked, now);
+        self.set_times(&mut command, timed, now);
         self.sent.push(command.clone());
         Some(command)
     }
 
-    fn request(&mut self, ask: &RequestSpec) -> Option<Command> {
-        Some(match ask {
+    fn request(&mut self, spec: &RequestSpec) -> Option<Command> {
+        Some(match spec {
             RequestSpec::Acquire(claim) => self.claim(claim),
             RequestSpec::Release { .. }
             | RequestSpec::Transfer { .. }
             | RequestSpec::Renew { .. }
             | RequestSpec::Convert { .. }
-            | RequestSpec::Force { .. } => return self.grant_command(ask),
+            | RequestSpec::Force { .. } => return self.grant_command(spec),
             RequestSpec::Cancel { sender, ticket } => {
                 let (zone, ticket) = self.pick_ticket(*ticket)?;
                 self.command_from(sender, zone, Operation::Cancel { ticket })
@@ -276,7 +276,7 @@ impl Clients {
             | RequestSpec::KeepAlive { .. }
             | RequestSpec::Detach { .. }
             | RequestSpec::Close { .. }
-            | RequestSpec::Kill { .. } => return self.session_command(ask),
+            | RequestSpec::Kill { .. } => return self.session_command(spec),
             RequestSpec::Resize {
                 sender,
                 zone,
@@ -289,10 +289,10 @@ impl Clients {
                 self.command_from(sender, zone_of(*zone), Operation::Resize { key, capacity })
             }
             RequestSpec::Write(writing) => return self.write_command(writing),
-            RequestSpec::Access(drawn) => command(
+            RequestSpec::Access(choice) => command(
                 zone_of(0),
                 RetryIdentity::None,
-                self.access_operation(*drawn),
+                self.access_operation(*choice),
             ),
             RequestSpec::Pass {
                 sender,
@@ -303,13 +303,13 @@ impl Clients {
                 let (zone, pass) = self.gate_operation(*grant, *key, *fence)?;
                 self.command_from(sender, zone, pass)
             }
-            RequestSpec::Wrong { sender, what } => self.invalid_command(sender, *what),
+            RequestSpec::Wrong { sender, what: kind } => self.invalid_command(sender, *kind),
             RequestSpec::Again { .. } | RequestSpec::Forwarded { .. } => return None,
         })
     }
 
-    fn grant_command(&mut self, ask: &RequestSpec) -> Option<Command> {
-        Some(match ask {
+    fn grant_command(&mut self, spec: &RequestSpec) -> Option<Command> {
+        Some(match spec {
             RequestSpec::Release {
                 sender,
                 grant,
@@ -369,8 +369,8 @@ impl Clients {
         })
     }
 
-    fn session_command(&mut self, ask: &RequestSpec) -> Option<Command> {
-        Some(match ask {
+    fn session_command(&mut self, spec: &RequestSpec) -> Option<Command> {
+        Some(match spec {
             RequestSpec::Open {
                 sender,
                 zone,
@@ -432,8 +432,8 @@ impl Clients {
     }
 
     /// The zone is open most of the time. Otherwise little else would happen.
-    fn access_operation(&self, drawn: u8) -> Operation {
-        let access = match drawn {
+    fn access_operation(&self, choice: u8) -> Operation {
+        let access = match choice {
             0 => Access::Draining,
             1 => Access::Frozen,
             _ => Access::Open,
@@ -524,8 +524,8 @@ pub(crate) const fn command(zone: ZoneId, client: RetryIdentity, operation: Oper
 }
 
 /// Mostly the first zone, and rarely one for which there is no room.
-const fn zone_of(drawn: u8) -> ZoneId {
-    ZoneId::new(match drawn {
+const fn zone_of(choice: u8) -> ZoneId {
+    ZoneId::new(match choice {
         0..=29 => 0,
         30..=38 => 1,
         _ => 2,

@@ -119,8 +119,8 @@ pub(crate) fn event_name(input: &Input, event: &Event) -> String {
     let word = match event {
         Event::Ended { answer, .. } => return format!("wait ended: {}", answer_name(answer)),
         Event::Answered { answer, .. } => {
-            let asked = input.command_of(event);
-            let special = asked.and_then(|command| special_name(command, answer));
+            let request = input.command_of(event);
+            let special = request.and_then(|command| special_name(command, answer));
             special.unwrap_or_else(|| answer_name(answer))
         }
         Event::Offered { .. } => "event: offered",
@@ -137,17 +137,17 @@ pub(crate) fn event_name(input: &Input, event: &Event) -> String {
     word.to_owned()
 }
 
-fn special_name(asked: &Command, answer: &Answer) -> Option<&'static str> {
-    if let Operation::Acquire(claim) = &asked.operation
+fn special_name(request: &Command, answer: &Answer) -> Option<&'static str> {
+    if let Operation::Acquire(claim) = &request.operation
         && claim.any.is_some()
     {
         return any_of_answer_name(answer);
     }
-    if let (Operation::Detach { .. }, Answer::KeptAlive { .. }) = (&asked.operation, answer) {
+    if let (Operation::Detach { .. }, Answer::KeptAlive { .. }) = (&request.operation, answer) {
         return Some("lost by a server");
     }
-    if let (Operation::Unheard(unheard), Answer::Renewed { .. }) = (&asked.operation, answer) {
-        return Some(match unheard.session {
+    if let (Operation::Unheard(undelivered), Answer::Renewed { .. }) = (&request.operation, answer) {
+        return Some(match undelivered.session {
             None => "granted, and not heard of",
             Some(_) => "granted in a session, and not heard of",
         });
@@ -155,8 +155,8 @@ fn special_name(asked: &Command, answer: &Answer) -> Option<&'static str> {
     let Answer::Refused(refusal) = answer else {
         return None;
     };
-    let in_session = matches!(asked.client, RetryIdentity::Session { .. });
-    Some(match (&asked.operation, refusal) {
+    let in_session = matches!(request.client, RetryIdentity::Session { .. });
+    Some(match (&request.operation, refusal) {
         (Operation::Transfer { .. }, Refusal::Held { .. }) => "not handed on: held",
         (Operation::Transfer { .. }, Refusal::NotHeld) => "not handed on: not-held",
         (Operation::Transfer { .. }, Refusal::Entered { .. }) => "not handed on: entered",
@@ -202,7 +202,7 @@ pub(crate) const fn refusal_name(refusal: &Refusal) -> &'static str {
         Refusal::SessionBusy => "refused: session-busy",
         Refusal::Forgotten => "refused: forgotten",
         Refusal::RequestIdReused => "refused: request-id-reused",
-        Refusal::Quota { what } => match what {
+        Refusal::Quota { what: table } => match table {
             Table::Locks => "refused: quota of locks",
             Table::Tickets => "refused: quota of tickets",
             Table::Sessions => "refused: quota of sessions",

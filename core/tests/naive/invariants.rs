@@ -48,12 +48,12 @@ pub(crate) type Checked = Result<(), Violation>;
 pub(crate) fn ensure(
     holds: bool,
     promise: &'static str,
-    shown: impl FnOnce() -> String,
+    details: impl FnOnce() -> String,
 ) -> Checked {
     if holds {
         Ok(())
     } else {
-        Err(Violation(promise, shown()))
+        Err(Violation(promise, details()))
     }
 }
 
@@ -70,13 +70,13 @@ pub(crate) struct Step<'a> {
 impl Step<'_> {
     /// Compares the reported events with the visible state. If an entry had no room for all ends,
     /// some events may be missing.
-    fn events_match_state<T: Ord>(&self, mut told: Vec<T>, mut seen: Vec<T>) -> bool {
+    fn events_match_state<T: Ord>(&self, mut reported: Vec<T>, mut seen: Vec<T>) -> bool {
         if !self.settled {
-            return told.iter().all(|one| seen.contains(one));
+            return reported.iter().all(|one| seen.contains(one));
         }
-        told.sort_unstable();
+        reported.sort_unstable();
         seen.sort_unstable();
-        told == seen
+        reported == seen
     }
 }
 
@@ -253,7 +253,7 @@ impl Ledger {
         living.for_each(|one| one.extend_to(floor));
         let leased = self.held.iter_mut().filter_map(|held| held.ends.as_mut());
         leased.for_each(longer);
-        self.kept.iter_mut().for_each(|kept| longer(&mut kept.ends));
+        self.kept.iter_mut().for_each(|delayed| longer(&mut delayed.ends));
     }
 
     /// Since the last change of leader no ttl ends before this.

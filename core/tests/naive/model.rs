@@ -236,7 +236,7 @@ impl Model {
         after: &Observation,
     ) -> Vec<Event> {
         let seen = MachineChoices::new(events, after);
-        let mut said = Vec::new();
+        let mut emitted = Vec::new();
         // A later leader may propose an older entry again, but the agreed time never goes back.
         let now = self.now.max(input.stamp);
         if input.kind == Kind::Lead {
@@ -247,27 +247,27 @@ impl Model {
         }
         // Renewals apply to everything that was alive at the entry before.
         for command in input.commands.iter().filter(|c| is_renewal(c)) {
-            self.on_command(command, now, &seen, &mut said);
+            self.on_command(command, now, &seen, &mut emitted);
         }
         self.now = now;
         let others = input.commands.iter().filter(|c| !is_renewal(c));
         let first = seen.until(others.clone().next().map(|command| command.command_id));
         for nth in 0..self.zones.len() {
             let limits = self.limits;
-            self.zones[nth].expire_due(now, &limits, &seen, &mut said);
+            self.zones[nth].expire_due(now, &limits, &seen, &mut emitted);
             self.copy_servers_from(nth);
         }
         for zone in &mut self.zones {
-            zone.serve(now, &self.limits, &first, &mut said);
+            zone.serve(now, &self.limits, &first, &mut emitted);
         }
         for command in others {
             let seen = seen.until(Some(command.command_id));
-            self.on_command(command, now, &seen, &mut said);
+            self.on_command(command, now, &seen, &mut emitted);
             for zone in &mut self.zones {
-                zone.serve(now, &self.limits, &seen, &mut said);
+                zone.serve(now, &self.limits, &seen, &mut emitted);
             }
         }
-        said
+        emitted
     }
 
     /// After a change of leader no ttl ends for a while.
@@ -296,14 +296,14 @@ impl Model {
         command: &Command,
         now: Nanos,
         seen: &MachineChoices<'_>,
-        said: &mut Vec<Event>,
+        emitted: &mut Vec<Event>,
     ) {
         if self.command_ids.contains(&command.command_id) {
             return;
         }
         self.command_ids.push(command.command_id);
-        let answer = self.answer(command, now, seen, said);
-        said.push(Event::Answered {
+        let answer = self.answer(command, now, seen, emitted);
+        emitted.push(Event::Answered {
             command_id: command.command_id,
             answer,
         });
@@ -339,35 +339,35 @@ impl Zone {
         now: Nanos,
         limits: &Limits,
         seen: &MachineChoices<'_>,
-        said: &mut Vec<Event>,
+        emitted: &mut Vec<Event>,
     ) {
         self.lost.retain(|lost| now < lost.until);
-        self.expire_offers(now, limits, said);
+        self.expire_offers(now, limits, emitted);
         for ticket in self.tickets.clone() {
             let reasons = self.wait_end_reasons(&ticket, now, seen);
             if let Some(answer) = claims::reported_or_first(&reasons, seen.end_of(ticket.id)) {
-                self.end_ticket(ticket.id, answer, now, said);
+                self.end_ticket(ticket.id, answer, now, emitted);
             }
         }
         for session in ids(self.sessions.iter().filter(|s| s.until <= now), |s| s.id) {
-            said.push(Event::SessionExpired { session });
+            emitted.push(Event::SessionExpired { session });
             let lost = self.end_session(
                 session,
                 &Refusal::SessionGone,
                 Some(&Loss::Expired),
                 now,
                 seen,
-                said,
+                emitted,
             );
-            said.extend(lost);
+            emitted.extend(lost);
         }
         let overdue = |grant: &&Grant| grant.until.is_some_and(|until| until <= now);
         for fence in ids(self.grants.iter().filter(overdue), |grant| grant.fence) {
             let lost = self.lose_grant(fence, now, Loss::Expired);
-            said.push(lost);
+            emitted.push(lost);
         }
         self.keyed
-            .retain(|kept| kept.until.is_none_or(|until| now < until));
+            .retain(|remembered| remembered.until.is_none_or(|until| now < until));
     }
 
     /// The possible reasons why a wait has ended: its grant, its session, or its own timeout.
@@ -390,7 +390,7 @@ impl Zone {
             (Some(ticket.until), self.timeout_refusal(ticket, now, seen)),
         ];
         let reasons = reasons.into_iter().filter(|(end, _)| end.is_some_and(over));
-        reasons.map(|(_, why)| Answer::Refused(why)).collect()
+        reasons.map(|(_, reason)| Answer::Refused(reason)).collect()
     }
 
     /// The refusal of a claim whose time is over. If it ends before its timeout, it has lost its
@@ -403,7 +403,7 @@ impl Zone {
         if early {
             return Refusal::Cancelled;
         }
-        let told = match seen.end_of(ticket.id) {
+        let reported = match seen.end_of(ticket.id) {
             Some(Answer::Refused(Refusal::WaitTimeout { by })) => by.as_slice(),
             _ => &[],
         };
@@ -411,8 +411,8 @@ impl Zone {
         let all = self.blockers(now).into_iter();
         let holders: Vec<Blocker> = all.map(|(_, one)| one).collect();
         let known = |one: &Blocker| holders.contains(one) || seen.was_granted(one.fence);
-        let by = if told.iter().all(known) {
-            told.to_vec()
+        let by = if reported.iter().all(known) {
+            reported.to_vec()
         } else {
             holders
         };
@@ -423,11 +423,11 @@ impl Zone {
     fn end_session(
         &mut self,
         session: SessionId,
-        why: &Refusal,
+        reason: &Refusal,
         loss: Option<&Loss>,
         now: Nanos,
         seen: &MachineChoices<'_>,
-        said: &mut Vec<Event>,
+        emitted: &mut Vec<Event>,
     ) -> Vec<Event> {
         self.sessions.retain(|s| s.id != session);
         let holds = |grant: &&Grant| grant.session == Some(session);
@@ -442,23 +442,23 @@ impl Zone {
         let waits = |ticket: &&Ticket| ticket.session == Some(session);
         let waiting = self.tickets.iter().filter(waits);
         for (id, converts) in ids(waiting, |ticket| (ticket.id, ticket.converts)) {
-            let mut reasons = vec![Answer::Refused(why.clone())];
+            let mut reasons = vec![Answer::Refused(reason.clone())];
             // The grant that it converts may have ended before.
             if converts.is_some_and(|fence| !self.has_grant(fence)) {
                 reasons.push(Answer::Refused(Refusal::NotHeld));
             }
             let answer = claims::reported_or_first(&reasons, seen.end_of(id)).expect("a reason");
-            self.end_ticket(id, answer, now, said);
+            self.end_ticket(id, answer, now, emitted);
         }
-        self.end_orphaned_conversions(now, said);
+        self.end_orphaned_conversions(now, emitted);
         lost
     }
 
     /// Ends a grant with all its keys. The answer to its request is kept for a while from now on.
     fn remove_grant(&mut self, fence: Fence, now: Nanos) -> Grant {
-        for kept in &mut self.keyed {
-            if matches!(kept.what, RequestOutcome::Holds(of) if of == fence) {
-                kept.until = Some(retention_end(now));
+        for remembered in &mut self.keyed {
+            if matches!(remembered.what, RequestOutcome::Holds(of) if of == fence) {
+                remembered.until = Some(retention_end(now));
             }
         }
         let at = self.grants.iter().position(|g| g.fence == fence);
@@ -466,7 +466,7 @@ impl Zone {
     }
 
     /// Removes a ticket from all queues, with this answer.
-    fn end_ticket(&mut self, id: TicketId, answer: Answer, now: Nanos, said: &mut Vec<Event>) {
+    fn end_ticket(&mut self, id: TicketId, answer: Answer, now: Nanos, emitted: &mut Vec<Event>) {
         let at = self.tickets.iter().position(|ticket| ticket.id == id);
         let ticket = self.tickets.remove(at.expect("it waits"));
         if let Answer::Granted(grant) = &answer
@@ -475,18 +475,18 @@ impl Zone {
             self.record_queued_delivery(&ticket, grant.fence);
         }
         let sessions = self.sessions.iter_mut().flat_map(|s| &mut s.answers);
-        for kept in self.keyed.iter_mut().chain(sessions) {
-            if !matches!(kept.what, RequestOutcome::Waits(ticket) if ticket == id) {
+        for remembered in self.keyed.iter_mut().chain(sessions) {
+            if !matches!(remembered.what, RequestOutcome::Waits(ticket) if ticket == id) {
                 continue;
             }
             if let Answer::Granted(grant) = &answer {
-                kept.what = RequestOutcome::Holds(grant.fence);
+                remembered.what = RequestOutcome::Holds(grant.fence);
             } else {
-                kept.what = RequestOutcome::Said(answer.clone());
-                kept.until = matches!(kept.name, RetryName::Key(_)).then(|| retention_end(now));
+                remembered.what = RequestOutcome::Said(answer.clone());
+                remembered.until = matches!(remembered.name, RetryName::Key(_)).then(|| retention_end(now));
             }
         }
-        said.push(Event::Ended { ticket: id, answer });
+        emitted.push(Event::Ended { ticket: id, answer });
     }
 }
 

@@ -104,23 +104,23 @@ impl World {
             threads: true,
             grace: None,
         };
-        let asks = [open(0), open(30)].map(|ask| TimedRequest { ask, until: None });
-        let asks = asks.to_vec();
+        let requests = [open(0), open(30)].map(|spec| TimedRequest { ask: spec, until: None });
+        let requests = requests.to_vec();
         self.step(&Step::Lead { gap: gap() }).expect("a leader");
-        let opened = self.step(&Step::Batch { gap: gap(), asks });
+        let opened = self.step(&Step::Batch { gap: gap(), asks: requests });
         opened.expect("two sessions");
     }
 
     fn step(&mut self, step: &Step) -> Result<(), Violation> {
-        let (kind, gap, asks) = match step {
-            Step::Batch { gap, asks } => (Kind::Batch, gap, asks.as_slice()),
+        let (kind, gap, requests) = match step {
+            Step::Batch { gap, asks: requests } => (Kind::Batch, gap, requests.as_slice()),
             Step::Noop { gap } => (Kind::Noop, gap, [].as_slice()),
             Step::Lead { gap } => (Kind::Lead, gap, [].as_slice()),
             Step::Restart => return self.restart(),
         };
         let stamp = self.stamp(gap);
         let now = self.machine.stamp().as_nanos().max(stamp);
-        let commands = asks.iter().filter_map(|ask| self.book.command(ask, now));
+        let commands = requests.iter().filter_map(|request| self.book.command(request, now));
         let commands = commands.collect();
         self.apply(&Input {
             kind,
@@ -153,12 +153,12 @@ impl World {
         };
         self.ledger.check(&seen)?;
         let audit = self.machine.audit();
-        let shown = || format!("{audit:?}");
-        invariants::ensure(audit.is_ok(), "the tables agree", shown)?;
+        let details = || format!("{audit:?}");
+        invariants::ensure(audit.is_ok(), "the tables agree", details)?;
         let later = self.machine.stamp().plus(Duration::from_millis(900));
         for at in [self.machine.stamp(), later] {
             check_reads_agree(&self.machine, &self.book.known, at)
-                .map_err(|shown| Violation("reads of one position agree", shown))?;
+                .map_err(|details| Violation("reads of one position agree", details))?;
         }
         self.compare(input, &events, &after, settled)?;
         self.book.on_observation(&after, self.ledger.leases());
@@ -187,11 +187,11 @@ impl World {
         let leaves_work = has(|it| matches!(it, Answer::Granted(grant) if grant.entered > 0));
         let sends_back = leaves_work && has(|it| *it == Answer::Refused(Refusal::Outdated));
         let may_differ = sends_back || model.ends_several_offers(after.now);
-        let told = model.apply(input, events, after);
-        let shown = model.observe(&self.book.known).sorted();
-        let agrees = check_same_events(&told, events).and(check_same(
+        let expected = model.apply(input, events, after);
+        let model_state = model.observe(&self.book.known).sorted();
+        let agrees = check_same_events(&expected, events).and(check_same(
             "the model sees the same",
-            &shown,
+            &model_state,
             after,
         ));
         if may_differ && agrees.is_err() {
@@ -227,8 +227,8 @@ impl World {
             TimeGap::Millis(ms) => now + ms * 1_000_000,
             TimeGap::Back(ms) => now.saturating_sub(ms * 1_000_000),
             TimeGap::Waited { nth, minutes, off } => {
-                let came = self.ledger.arrival_time(usize::from(*nth)).unwrap_or(now);
-                let until = came + u64::from(*minutes) * 60_000_000_000;
+                let arrival = self.ledger.arrival_time(usize::from(*nth)).unwrap_or(now);
+                let until = arrival + u64::from(*minutes) * 60_000_000_000;
                 until.saturating_add_signed(i64::from(*off))
             }
             TimeGap::End { nth, off } => {
@@ -285,41 +285,41 @@ pub(crate) fn check_same_events(model: &[Event], machine: &[Event]) -> Result<()
 }
 
 pub(crate) fn check_same<T: Eq + core::fmt::Debug>(
-    what: &'static str,
+    promise: &'static str,
     model: &T,
     machine: &T,
 ) -> Result<(), Violation> {
-    invariants::ensure(model == machine, what, || {
+    invariants::ensure(model == machine, promise, || {
         format!("\n  model   {model:#?}\n  machine {machine:#?}")
     })
 }
 
 /// An entry and its events, as text.
 fn format_entry(slot: usize, input: &Input, events: &[Event]) -> String {
-    let mut told = format!("{slot} {:?} at {}", input.kind, input.stamp);
+    let mut text = format!("{slot} {:?} at {}", input.kind, input.stamp);
     for command in &input.commands {
-        told += &format!(
+        text += &format!(
             "\n    {} {:?} {:?}",
             command.zone, command.client, command.operation
         );
     }
     for event in events {
-        told += &format!("\n      {event:?}");
+        text += &format!("\n      {event:?}");
     }
-    told
+    text
 }
 
 /// Adds the latest entries to a broken promise.
 pub(crate) fn with_recent_entries(
-    Violation(promise, shown): Violation,
-    told: &[(Input, Vec<Event>)],
+    Violation(promise, details): Violation,
+    entries: &[(Input, Vec<Event>)],
 ) -> Violation {
     let latest = (1..)
-        .zip(told)
-        .skip(told.len().saturating_sub(ENTRIES_SHOWN));
+        .zip(entries)
+        .skip(entries.len().saturating_sub(ENTRIES_SHOWN));
     let latest = latest.map(|(slot, (input, events))| format_entry(slot, input, events));
-    let told = latest.collect::<Vec<_>>().join("\n");
-    Violation(promise, format!("{shown}\n{told}"))
+    let entries = latest.collect::<Vec<_>>().join("\n");
+    Violation(promise, format!("{details}\n{entries}"))
 }
 
 /// How many entries are shown before a broken promise.
@@ -337,12 +337,12 @@ fn run(level: Level, limits: Limits, with_model: bool, steps: &[Step]) -> Result
 /// The entries of a history with their events, which the model has confirmed.
 pub(crate) fn confirmed_history(limits: Limits, steps: &[Step]) -> Vec<(Input, Vec<Event>)> {
     let world = run(Level::LATEST, limits, true, steps);
-    let world = world.unwrap_or_else(|Violation(promise, shown)| panic!("{promise}: {shown}"));
+    let world = world.unwrap_or_else(|Violation(promise, details)| panic!("{promise}: {details}"));
     world.told
 }
 
-pub(crate) fn to_test_error(Violation(promise, shown): Violation) -> TestCaseError {
-    TestCaseError::fail(format!("{promise}: {shown}"))
+pub(crate) fn to_test_error(Violation(promise, details): Violation) -> TestCaseError {
+    TestCaseError::fail(format!("{promise}: {details}"))
 }
 
 /// The model is dropped in the middle of a history if the machine chooses another order that is not
@@ -376,21 +376,21 @@ proptest! {
 #[test]
 fn every_answer_is_met() {
     let mut runner = fixed_runner();
-    let mut met = Coverage::new();
+    let mut coverage = Coverage::new();
     for nth in 0..200 {
         let level = [Level::LATEST, Level::FIRST, Level::LATEST, Level::IN_TIME][nth % 4];
-        let drawn = strategy::steps(200..300).new_tree(&mut runner);
-        let steps = drawn.expect("a drawing").current();
+        let tree = strategy::steps(200..300).new_tree(&mut runner);
+        let steps = tree.expect("a drawing").current();
         let one = run(level, tight_limits(), true, &steps.0);
-        let one = one.unwrap_or_else(|Violation(promise, shown)| panic!("{promise}: {shown}"));
+        let one = one.unwrap_or_else(|Violation(promise, details)| panic!("{promise}: {details}"));
         for (word, count) in one.met {
-            *met.entry(word).or_default() += count;
+            *coverage.entry(word).or_default() += count;
         }
-        if EVENT_NAMES.iter().all(|word| met.contains_key(*word)) {
+        if EVENT_NAMES.iter().all(|word| coverage.contains_key(*word)) {
             return;
         }
     }
-    let is_missing = |word: &&&str| !met.contains_key(**word);
+    let is_missing = |word: &&&str| !coverage.contains_key(**word);
     let missing: Vec<_> = EVENT_NAMES.iter().filter(is_missing).collect();
-    panic!("{missing:?} never occur, but {met:#?}");
+    panic!("{missing:?} never occur, but {coverage:#?}");
 }

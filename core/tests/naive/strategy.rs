@@ -273,8 +273,8 @@ impl fmt::Debug for Steps {
 }
 
 fn step(mood: Contention) -> impl Strategy<Value = Step> {
-    let asks = vec(timed_request(mood), 1..4);
-    let batch = (gap(mood), asks).prop_map(|(gap, asks)| Step::Batch { gap, asks });
+    let requests = vec(timed_request(mood), 1..4);
+    let batch = (gap(mood), requests).prop_map(|(gap, requests)| Step::Batch { gap, asks: requests });
     prop_oneof![
         24 => batch,
         1 => gap(mood).prop_map(|gap| Step::Noop { gap }),
@@ -317,7 +317,7 @@ fn timed_request(mood: Contention) -> impl Strategy<Value = TimedRequest> {
         6 => Just(Some(1_000_000_000)),
         2 => (-1i64..2).prop_map(Some),
     ];
-    (request(mood), until).prop_map(|(ask, until)| TimedRequest { ask, until })
+    (request(mood), until).prop_map(|(spec, until)| TimedRequest { ask: spec, until })
 }
 
 /// The boxes keep what is drawn off the stack, where unoptimized builds have too little room for it.

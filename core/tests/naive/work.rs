@@ -131,11 +131,11 @@ impl World {
             self.apply(Kind::Noop, due.unwrap_or(until).min(until), &[])?;
         }
         let mut singles = step.asks.chunks(1);
-        singles.try_for_each(|ask| self.apply(Kind::Batch, until, ask))
+        singles.try_for_each(|spec| self.apply(Kind::Batch, until, spec))
     }
 
-    fn apply(&mut self, kind: Kind, stamp: u64, asks: &[RequestSpec]) -> Checked {
-        let commands = self.book.commands(asks, &self.machine);
+    fn apply(&mut self, kind: Kind, stamp: u64, requests: &[RequestSpec]) -> Checked {
+        let commands = self.book.commands(requests, &self.machine);
         let input = Input {
             kind,
             stamp,
@@ -287,19 +287,19 @@ const CASES: &[&str] = &[
 #[test]
 fn every_case_of_limits_and_queues_is_met() {
     let mut runner = fixed_runner();
-    let mut met = Coverage::new();
+    let mut coverage = Coverage::new();
     for pace in [Pace::Calm, Pace::Hurried].into_iter().cycle().take(40) {
-        let drawn = strategy::steps(200..250).new_tree(&mut runner);
-        let one = run(pace, &drawn.expect("a drawing").current());
-        let one = one.unwrap_or_else(|Violation(promise, shown)| panic!("{promise}: {shown}"));
+        let tree = strategy::steps(200..250).new_tree(&mut runner);
+        let one = run(pace, &tree.expect("a drawing").current());
+        let one = one.unwrap_or_else(|Violation(promise, details)| panic!("{promise}: {details}"));
         for (word, count) in one {
-            *met.entry(word).or_default() += count;
+            *coverage.entry(word).or_default() += count;
         }
-        if CASES.iter().all(|case| met.contains_key(*case)) {
+        if CASES.iter().all(|case| coverage.contains_key(*case)) {
             return;
         }
     }
-    let is_missing = |case: &&&str| !met.contains_key(**case);
+    let is_missing = |case: &&&str| !coverage.contains_key(**case);
     let missing: Vec<_> = CASES.iter().filter(is_missing).collect();
-    panic!("{missing:?} never occur, but {met:#?}");
+    panic!("{missing:?} never occur, but {coverage:#?}");
 }

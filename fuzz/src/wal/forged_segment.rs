@@ -16,10 +16,10 @@ const SEAL: u8 = 4;
 const PAD: u8 = 5;
 
 /// Groups of records in which any number may be wrong.
-pub(super) fn check_forged_segment(draw: &mut Choices<'_>) {
+pub(super) fn check_forged_segment(choices: &mut Choices<'_>) {
     let mut image = DiskImage::fresh();
     let segment = image.segment_mut(SegmentNo::new(1));
-    let mut forge = SegmentForger::new(draw, segment.len());
+    let mut forge = SegmentForger::new(choices, segment.len());
     while !forge.draw.is_empty() && forge.bytes.len() + 6 * SECTOR_BYTES < segment.len() {
         forge.write_group();
     }
@@ -27,11 +27,11 @@ pub(super) fn check_forged_segment(draw: &mut Choices<'_>) {
     segment[..len].copy_from_slice(&forge.bytes);
     if let Ok(tail) = image.recover() {
         image.repair_tail(&tail);
-        let said = LogContent::from_recovered(tail.confirm_durable().0);
+        let content = LogContent::from_recovered(tail.confirm_durable().0);
         let again = image.recover().expect("what was settled is whole");
         assert_eq!(
             LogContent::from_recovered(again.confirm_durable().0),
-            said,
+            content,
             "and says the same"
         );
     }
@@ -66,9 +66,9 @@ struct SegmentForger<'d, 'a> {
 }
 
 impl<'d, 'a> SegmentForger<'d, 'a> {
-    fn new(draw: &'d mut Choices<'a>, len: usize) -> Self {
+    fn new(choices: &'d mut Choices<'a>, len: usize) -> Self {
         let mut forge = Self {
-            draw,
+            draw: choices,
             bytes: Vec::new(),
             chain: 0,
             groups: 0,

@@ -71,9 +71,9 @@ impl DiskImage {
 
     pub(super) fn store(&mut self, group: &WriteGroup) {
         let at = usize::try_from(group.offset).expect("a segment fits memory");
-        let place = &mut self.segment_mut(group.segment)[at..at + group.bytes.len()];
-        assert!(place.iter().all(|byte| *byte == 0), "written only once");
-        place.copy_from_slice(&group.bytes);
+        let target = &mut self.segment_mut(group.segment)[at..at + group.bytes.len()];
+        assert!(target.iter().all(|byte| *byte == 0), "written only once");
+        target.copy_from_slice(&group.bytes);
     }
 
     pub(super) fn recover(&self) -> Result<LogTail, LogDamage> {

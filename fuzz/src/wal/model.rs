@@ -83,12 +83,12 @@ impl ModelLog {
     }
 
     /// A log with records, groups, trailing seals and restarts.
-    pub(super) fn random(draw: &mut Choices<'_>) -> Self {
+    pub(super) fn random(choices: &mut Choices<'_>) -> Self {
         let mut log = Self::new();
         let (mut decided, mut held) = (0, BTreeSet::new());
-        for _ in 0..draw.below(STEPS_MAX) {
-            let slot = decided + 1 + u64::try_from(draw.below(SLOTS_AHEAD)).expect("it is small");
-            match draw.byte() {
+        for _ in 0..choices.below(STEPS_MAX) {
+            let slot = decided + 1 + u64::try_from(choices.below(SLOTS_AHEAD)).expect("it is small");
+            match choices.byte() {
                 0..=39 => log.sync(),
                 40..=55 => log.write_trailing_seal(),
                 56..=71 => log.restart(),
@@ -122,8 +122,8 @@ impl ModelLog {
         let number = self.number.next();
         if self.writer.append(number, &record).is_err() {
             self.sync();
-            let room = self.writer.append(number, &record);
-            assert_eq!(room, Ok(()), "an empty group has room");
+            let appended = self.writer.append(number, &record);
+            assert_eq!(appended, Ok(()), "an empty group has room");
         }
         self.number = number;
         self.gathered.push(record);
@@ -181,8 +181,8 @@ impl ModelLog {
     }
 
     /// Adds a record above all others, and a trailing seal.
-    pub(super) fn append_sealed_record(&mut self, said: &LogContent) {
-        let slot = said.accepted.last().map_or(said.decided, |last| last.slot);
+    pub(super) fn append_sealed_record(&mut self, content: &LogContent) {
+        let slot = content.accepted.last().map_or(content.decided, |last| last.slot);
         self.append(accepted_record(98, slot.get() + 1));
         self.sync();
         self.write_trailing_seal();
@@ -238,10 +238,10 @@ impl ModelLog {
     }
 
     /// Checks that every decided slot can be loaded through the index.
-    pub(super) fn check_loads(&self, said: &LogContent) {
+    pub(super) fn check_loads(&self, content: &LogContent) {
         let mut next = Slot::new(1);
-        while next <= said.decided {
-            let mut plan = self.writer.index().plan_read(next, said.decided);
+        while next <= content.decided {
+            let mut plan = self.writer.index().plan_read(next, content.decided);
             while let Some(piece) = plan.next_piece() {
                 let from = usize::try_from(piece.offset).expect("a segment fits memory");
                 let len = usize::try_from(piece.len).expect("a segment fits memory");

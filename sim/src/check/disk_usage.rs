@@ -38,14 +38,14 @@ impl DiskUsageChecker {
         &mut self,
         (server, servers): (usize, usize),
         slot: Slot,
-        kept: usize,
+        stored: usize,
         errors: &mut Violations,
     ) {
         let peers = servers - 1;
         errors.check(
-            kept <= NEWEST + peers,
+            stored <= NEWEST + peers,
             "what a server keeps on its disk has a bound",
-            || format!("server {} keeps {kept} snapshots", server + 1),
+            || format!("server {} keeps {stored} snapshots", server + 1),
         );
         self.made.push_back(slot);
         // Each peer in turn may fetch a snapshot, which keeps the log behind it. The node does not

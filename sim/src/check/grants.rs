@@ -180,25 +180,25 @@ impl GrantChecker {
             return;
         }
         let claims = self.claims.get(&grant.holder);
-        let is_asked = claims.is_some_and(|claims| {
+        let is_claimed = claims.is_some_and(|claims| {
             let mut claims = claims.iter().filter(|claim| claim.slot <= slot);
             claims.any(|claim| self.is_grant_for_claim(claim, grant))
         });
-        errors.check(is_asked, "what is granted was asked for", || {
+        errors.check(is_claimed, "what is granted was asked for", || {
             format!("{grant:?} at {slot}, asked for were {claims:?}")
         });
-        let told = DeliveredGrant {
+        let delivered = DeliveredGrant {
             slot,
             parts: grant.parts.clone(),
             life: grant.life,
             session: grant.session,
             left_ms: grant.remaining_ms,
         };
-        for part in told.parts.iter() {
+        for part in delivered.parts.iter() {
             let fences = self.of_key.entry(part.key.clone()).or_default();
             fences.insert(grant.fence);
         }
-        self.told.insert(grant.fence, told);
+        self.told.insert(grant.fence, delivered);
         self.check_fence_order(grant.fence, slot, errors);
         self.check_no_overlap(grant.fence, errors);
     }
@@ -207,19 +207,19 @@ impl GrantChecker {
     /// locks are compared.
     fn is_grant_for_claim(&self, claim: &Claim, grant: &Grant) -> bool {
         let Acquire { parts, any, .. } = &claim.acquire;
-        let same_mode = |asked: Mode, got: Mode| match (asked, got) {
+        let same_mode = |requested: Mode, got: Mode| match (requested, got) {
             (Mode::Permits { n, .. }, Mode::Permits { n: got, .. }) => n == got,
-            (asked, got) => asked == got,
+            (requested, got) => requested == got,
         };
         let is_converted = self.converted.contains(&grant.holder);
-        let asked = |part: &Part| {
-            let asked = parts.of(&part.key);
-            asked.is_some_and(|asked| is_converted || same_mode(asked.mode, part.mode))
+        let requested = |part: &Part| {
+            let requested = parts.of(&part.key);
+            requested.is_some_and(|requested| is_converted || same_mode(requested.mode, part.mode))
         };
         let count = if any.is_some() { 1 } else { parts.count() };
         let is_session_right =
             claim.acquire.life != Lifetime::Session || grant.session == claim.session;
-        let are_named = grant.parts.count() == count && grant.parts.iter().all(asked);
+        let are_named = grant.parts.count() == count && grant.parts.iter().all(requested);
         (are_named || is_channel_for(parts, &grant.parts)) && is_session_right
     }
 
@@ -227,8 +227,8 @@ impl GrantChecker {
     fn check_fence_order(&self, fence: Fence, slot: Slot, errors: &mut Violations) {
         let before = self.told.range(..fence).next_back();
         let behind = self.told.range((Excluded(fence), Unbounded)).next();
-        let is_so = before.is_none_or(|(_, told)| told.slot <= slot)
-            && behind.is_none_or(|(_, told)| slot <= told.slot);
+        let is_so = before.is_none_or(|(_, delivered)| delivered.slot <= slot)
+            && behind.is_none_or(|(_, delivered)| slot <= delivered.slot);
         errors.check(is_so, "fences are granted in their order", || {
             format!("{fence} at {slot}, between {before:?} and {behind:?}")
         });
@@ -237,10 +237,10 @@ impl GrantChecker {
     /// Checks that of two grants that exclude each other the first has ended when the second
     /// begins.
     fn check_no_overlap(&self, fence: Fence, errors: &mut Violations) {
-        let Some(told) = self.told.get(&fence) else {
+        let Some(delivered) = self.told.get(&fence) else {
             return;
         };
-        for part in told.parts.iter() {
+        for part in delivered.parts.iter() {
             let Some(fences) = self.of_key.get(&part.key) else {
                 continue;
             };
@@ -266,13 +266,13 @@ impl GrantChecker {
 
     /// Whether a grant may have ended when the entry at `slot` was applied.
     fn may_have_ended(&self, fence: Fence, slot: Slot) -> bool {
-        let told = &self.told[&fence];
+        let delivered = &self.told[&fence];
         let is_ended = |at: Option<&Slot>| at.is_some_and(|at| *at <= slot);
         if is_ended(self.ends.get(&fence)) {
             return true;
         }
         let now = self.stamp(slot);
-        match (told.life, told.session) {
+        match (delivered.life, delivered.session) {
             (Lifetime::Session, Some(session)) => {
                 let words = self.sessions.get(&session);
                 let until = words.and_then(|words| earliest_end(words, None, slot));
@@ -280,7 +280,7 @@ impl GrantChecker {
             }
             (Lifetime::Session, None) => true,
             (Lifetime::Lease { .. } | Lifetime::Static | Lifetime::Fixed { .. }, _) => {
-                let first = told.left_ms.map(|ms| after_ms(self.stamp(told.slot), ms));
+                let first = delivered.left_ms.map(|ms| after_ms(self.stamp(delivered.slot), ms));
                 let words = self.leases.get(&fence);
                 let until = words.map_or(first, |words| earliest_end(words, first, slot));
                 until.is_some_and(|until| until <= now)

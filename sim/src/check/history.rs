@@ -250,8 +250,8 @@ impl History {
             self.on_event(slot, event, &commands, beliefs, errors, marks);
         }
         self.track_static_grants(&commands, &events, marks);
-        let room = self.remaining_budget(spent, commands.len());
-        self.locks.on_applied(self.stamp, room, errors);
+        let budget = self.remaining_budget(spent, commands.len());
+        self.locks.on_applied(self.stamp, budget, errors);
         let entry = (&events[..], self.stamp);
         self.permits.on_applied(entry, &self.locks, errors, marks);
         self.lateness.on_applied(errors);
@@ -312,10 +312,10 @@ impl History {
                 self.on_forced_end(*zone, keys, *fence, errors);
             }
             Event::Lost { zone, fence, .. } => {
-                let place = (*zone, *fence);
-                marks.sometimes(self.locks.is_revoked(place), Mark::LostAfterAll);
+                let grant_id = (*zone, *fence);
+                marks.sometimes(self.locks.is_revoked(grant_id), Mark::LostAfterAll);
                 self.locks.on_lost(*zone, *fence, stamp, errors);
-                self.lateness.on_ended(place);
+                self.lateness.on_ended(grant_id);
                 marks.hit(Mark::LeaseExpired);
                 errors.check(
                     !beliefs.is_relied_on(errors.now, *zone, *fence),
@@ -351,14 +351,14 @@ impl History {
         } = *answer
         {
             let all = matches!(command.operation, Operation::Release { all: true, .. });
-            let place = (command.zone, fence);
+            let grant_id = (command.zone, fence);
             self.locks
-                .on_released(place, (already, entered), all, errors);
-            self.lateness.on_ended(place);
+                .on_released(grant_id, (already, entered), all, errors);
+            self.lateness.on_ended(grant_id);
         } else if let Answer::Transferred { fence, .. } = *answer {
-            let place = (command.zone, fence);
-            self.locks.on_released(place, (false, 0), true, errors);
-            self.lateness.on_ended(place);
+            let grant_id = (command.zone, fence);
+            self.locks.on_released(grant_id, (false, 0), true, errors);
+            self.lateness.on_ended(grant_id);
         } else if let Answer::Renewed {
             fence,
             ttl_ms,
@@ -366,8 +366,8 @@ impl History {
             ..
         } = *answer
         {
-            let (place, left_ms) = ((command.zone, fence), remaining_ms.unwrap_or(ttl_ms));
-            self.lateness.on_lease_set(place, left_ms, errors);
+            let (grant_id, left_ms) = ((command.zone, fence), remaining_ms.unwrap_or(ttl_ms));
+            self.lateness.on_lease_set(grant_id, left_ms, errors);
         }
     }
 
@@ -464,13 +464,13 @@ impl History {
         if matches!(case.answer, Answer::Released { already: true, .. }) {
             return;
         }
-        let place = (case.command.zone, fence);
+        let grant_id = (case.command.zone, fence);
         // A server releases grants that no client was told of.
-        let unheard = self.owners.contains_key(&place)
+        let undelivered = self.owners.contains_key(&grant_id)
             && !beliefs.is_relied_on(errors.now, case.command.zone, fence);
-        let proved = self.released.contains_key(&place);
+        let proved = self.released.contains_key(&grant_id);
         errors.check(
-            proved || unheard,
+            proved || undelivered,
             "only a client with the proof releases",
             || format!("fence {fence} was released, and its holder never asked"),
         );
@@ -577,8 +577,8 @@ impl History {
     ) {
         self.locks.on_grant(grant, self.stamp, at_once, errors);
         if let Some(ms) = claims::grant_ttl_ms(grant) {
-            let place = (grant.zone, grant.fence);
-            self.lateness.on_lease_set(place, ms, errors);
+            let grant_id = (grant.zone, grant.fence);
+            self.lateness.on_lease_set(grant_id, ms, errors);
         }
         beliefs.on_granted(errors.now, grant, errors);
     }

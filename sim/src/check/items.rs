@@ -32,11 +32,11 @@ pub struct ItemChecker {
     overdue: BTreeSet<Key>,
 }
 
-/// Whether `granted` is a channel of the queue from which `asked` wants an item.
-pub fn is_channel_for(asked: &LockSet, granted: &LockSet) -> bool {
+/// Whether `granted` is a channel of the queue from which `requested` wants an item.
+pub fn is_channel_for(requested: &LockSet, granted: &LockSet) -> bool {
     let channel = &granted.first().key;
     let is_channel = granted.count() == 1 && channel.kind() == KeyKind::Channel;
-    is_channel && asked.is_for_item() && asked.first().key.queue() == channel.queue()
+    is_channel && requested.is_for_item() && requested.first().key.queue() == channel.queue()
 }
 
 /// The channels whose next item waits for a worker.
@@ -137,11 +137,11 @@ impl ItemChecker {
 
     /// A worker reported on an item.
     pub fn on_reported(&self, fence: Fence, id: ItemId, errors: &mut Violations) {
-        let told = self.told.get(&fence);
+        let delivered = self.told.get(&fence);
         errors.check(
-            told == Some(&id),
+            delivered == Some(&id),
             "a report is about the item that the worker got",
-            || format!("fence {fence} had {told:?}, and ended an attempt at {id}"),
+            || format!("fence {fence} had {delivered:?}, and ended an attempt at {id}"),
         );
     }
 
@@ -172,8 +172,8 @@ impl ItemChecker {
     pub fn check_final(&self, left: &[ItemView], errors: &mut Violations, marks: &mut Marks) {
         for (id, item) in self.open_items().filter(|(_, item)| !item.is_outdated) {
             let data = item.data.last().map(|(_, data)| data);
-            let is_kept = left.iter().any(|it| it.id == *id && data == Some(&it.data));
-            errors.check(is_kept, "no push is lost", || {
+            let is_present = left.iter().any(|it| it.id == *id && data == Some(&it.data));
+            errors.check(is_present, "no push is lost", || {
                 format!("item {id}: {item:?}")
             });
         }

@@ -44,11 +44,11 @@ mod tests {
     /// Lets server 1 move the leadership to server 3 at these seconds, after these changes. Returns
     /// whether a property was violated.
     fn is_violation(moves: &[(u64, u64)]) -> bool {
-        let (mut places, mut errors) = (PlacementChecker::default(), Violations::default());
+        let (mut placement, mut errors) = (PlacementChecker::default(), Violations::default());
         for (second, change) in moves {
             errors.now = second * SECOND;
             let giver = (0, 1, ChangeId::new(*change));
-            places.on_relocated(giver, node_id(2), &mut errors);
+            placement.on_relocated(giver, node_id(2), &mut errors);
         }
         errors.first().is_some()
     }

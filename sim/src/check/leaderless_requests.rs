@@ -84,8 +84,8 @@ impl OpenRequests {
         start.unread_pongs.clear();
         let alone = start.uptime - start.contact_at;
         let is_answering = |tag: &Tag| process.node.is_answering(*tag);
-        let is_told = alone < CUT_OFF_NOTICE || start.open.iter().all(is_answering);
-        errors.check(is_told, "a server that is cut off says so", || {
+        let is_notified = alone < CUT_OFF_NOTICE || start.open.iter().all(is_answering);
+        errors.check(is_notified, "a server that is cut off says so", || {
             format!("server {me} keeps {:?} after {alone:?}", start.open)
         });
     }

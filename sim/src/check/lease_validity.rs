@@ -43,39 +43,39 @@ impl LeaseValidityChecker {
         &mut self,
         now: Nanos,
         client: usize,
-        (place, parts): ((ZoneId, Fence), &LockSet),
+        (grant_id, parts): ((ZoneId, Fence), &LockSet),
         until: Nanos,
         errors: &mut Violations,
     ) {
-        self.held.retain(|_, belief| belief.until > now);
-        if self.is_forced(place.0, place.1) {
+        self.held.retain(|_, window| window.until > now);
+        if self.is_forced(grant_id.0, grant_id.1) {
             return; // only the fence protects the storage from the old holder
         }
         for ((zone, fence), other) in &self.held {
-            let same = *fence == place.1 || *zone != place.0;
+            let same = *fence == grant_id.1 || *zone != grant_id.0;
             errors.check(
                 same || until <= now || !is_conflicting(&other.parts, parts),
                 "mutual exclusion in real time",
                 || {
                     format!(
                         "clients {} (fence {fence}) and {client} (fence {}) both hold {parts:?}",
-                        other.client, place.1
+                        other.client, grant_id.1
                     )
                 },
             );
         }
-        let belief = ValidityWindow {
+        let window = ValidityWindow {
             client,
             parts: parts.clone(),
             until,
         };
-        self.held.insert(place, belief);
+        self.held.insert(grant_id, window);
     }
 
     /// The holder asked for a weaker mode, and relies on no more from then on.
-    pub fn on_downgraded(&mut self, place: (ZoneId, Fence), part: &Part) {
-        if let Some(belief) = self.held.get_mut(&place) {
-            belief.parts = with_converted_part(&belief.parts, part);
+    pub fn on_downgraded(&mut self, grant_id: (ZoneId, Fence), part: &Part) {
+        if let Some(window) = self.held.get_mut(&grant_id) {
+            window.parts = with_converted_part(&window.parts, part);
         }
     }
 
@@ -83,8 +83,8 @@ impl LeaseValidityChecker {
     /// break.
     pub fn on_replaced(&mut self, (zone, old): (ZoneId, Fence), new: Fence) {
         self.replaced.insert((zone, old), new);
-        if let Some(belief) = self.held.remove(&(zone, old)) {
-            self.held.insert((zone, new), belief);
+        if let Some(window) = self.held.remove(&(zone, old)) {
+            self.held.insert((zone, new), window);
         }
     }
 
@@ -111,26 +111,26 @@ impl LeaseValidityChecker {
     /// The client believes in its grant until `until`, because of an answer decided at `slot`.
     pub fn on_extended(
         &mut self,
-        place: (ZoneId, Fence),
+        grant_id: (ZoneId, Fence),
         until: Nanos,
         slot: Slot,
         errors: &mut Violations,
     ) {
-        let is_late = self.taken.get(&place).is_some_and(|taken| *taken < slot);
+        let is_late = self.taken.get(&grant_id).is_some_and(|taken| *taken < slot);
         errors.check(
             !is_late,
             "no client relies longer on a lock that was taken",
-            || format!("{place:?} was taken before {slot}, which lets it be believed in"),
+            || format!("{grant_id:?} was taken before {slot}, which lets it be believed in"),
         );
-        if let Some(belief) = self.held.get_mut(&place) {
-            belief.until = belief.until.max(until);
+        if let Some(window) = self.held.get_mut(&grant_id) {
+            window.until = window.until.max(until);
         }
     }
 
     /// The client asked for a shorter time to live, which may count at once.
-    pub fn on_shortened(&mut self, place: (ZoneId, Fence), until: Nanos) {
-        if let Some(belief) = self.held.get_mut(&place) {
-            belief.until = belief.until.min(until);
+    pub fn on_shortened(&mut self, grant_id: (ZoneId, Fence), until: Nanos) {
+        if let Some(window) = self.held.get_mut(&grant_id) {
+            window.until = window.until.min(until);
         }
     }
 
@@ -141,8 +141,8 @@ impl LeaseValidityChecker {
 
     /// Whether a client believes to hold a grant.
     pub fn is_relied_on(&self, now: Nanos, zone: ZoneId, fence: Fence) -> bool {
-        let belief = self.held.get(&(zone, fence));
-        belief.is_some_and(|belief| belief.until > now)
+        let window = self.held.get(&(zone, fence));
+        window.is_some_and(|window| window.until > now)
     }
 
     /// A grant was made in the log. Checks that no other client still believes to hold one of its

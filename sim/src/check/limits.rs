@@ -31,9 +31,9 @@ type Counter = (String, Vec<Value>);
 
 /// The counters in which a claim or channel with these pairs counts.
 fn counters_for(rules: &Rules, pairs: &[(String, Value)]) -> Vec<Counter> {
-    let value_of = |(name, wanted): &(String, Option<Value>)| {
+    let value_of = |(name, required): &(String, Option<Value>)| {
         let (_, value) = pairs.iter().find(|(own, _)| own == name)?;
-        let fits = wanted.as_ref().is_none_or(|wanted| wanted == value);
+        let fits = required.as_ref().is_none_or(|required| required == value);
         fits.then(|| value.clone())
     };
     let applying = rules.iter().filter_map(|(name, rule)| {
@@ -174,8 +174,8 @@ impl LimitChecker {
     fn count_grant(&mut self, grant: &Grant, version: usize, since: ClusterTime) -> bool {
         let mut keys = grant.parts.iter().map(|part| &part.key);
         let key = keys.find(|key| key.kind() != KeyKind::Plain);
-        let place = (grant.zone, grant.fence);
-        let Some(key) = key.filter(|_| !self.counted.contains_key(&place)) else {
+        let grant_id = (grant.zone, grant.fence);
+        let Some(key) = key.filter(|_| !self.counted.contains_key(&grant_id)) else {
             return false;
         };
         let pairs = key.pairs();
@@ -194,19 +194,19 @@ impl LimitChecker {
             counters: common,
             since,
         };
-        self.counted.insert(place, counted);
+        self.counted.insert(grant_id, counted);
         true
     }
 
     /// Checks the counters of a new grant, by their highest maxima from this version on.
     fn check_counters(
         &self,
-        place: (ZoneId, Fence),
+        grant_id: (ZoneId, Fence),
         version: usize,
         errors: &mut Violations,
         marks: &mut Marks,
     ) {
-        for counter in &self.counted[&place].counters {
+        for counter in &self.counted[&grant_id].counters {
             let users = self.counted.iter();
             let users = users.filter(|(_, it)| it.counters.contains(counter));
             let used: u64 = users.clone().map(|(_, it)| it.permits).sum();

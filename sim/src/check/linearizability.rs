@@ -49,18 +49,18 @@ struct SequentialLock {
 
 impl SequentialLock {
     /// The lock after a call; none if the call can't have this answer.
-    fn after_call(&self, told: &CallOutcome) -> Option<Self> {
+    fn after_call(&self, outcome: &CallOutcome) -> Option<Self> {
         let mut next = self.clone();
-        match told {
-            CallOutcome::Granted { fence, mode, kept } => {
+        match outcome {
+            CallOutcome::Granted { fence, mode, kept: endless } => {
                 let meets = |holder: &Holder| !compatible(holder.mode, *mode);
                 let stands = |holder: &Holder| holder.kept && meets(holder);
                 if *fence <= self.last || self.holders.values().any(stands) {
                     return None;
                 }
                 next.holders.retain(|_, holder| !meets(holder));
-                let (mode, kept) = (*mode, *kept);
-                next.holders.insert(*fence, Holder { mode, kept });
+                let (mode, endless) = (*mode, *endless);
+                next.holders.insert(*fence, Holder { mode, kept: endless });
                 next.last = *fence;
             }
             CallOutcome::Released { fence, already } => {
@@ -75,8 +75,8 @@ impl SequentialLock {
             }
             CallOutcome::Read { fences } => {
                 let all_hold = fences.iter().all(|fence| self.holders.contains_key(fence));
-                let mut kept = self.holders.iter().filter(|(_, holder)| holder.kept);
-                if !all_hold || !kept.all(|(fence, _)| fences.contains(fence)) {
+                let mut endless = self.holders.iter().filter(|(_, holder)| holder.kept);
+                if !all_hold || !endless.all(|(fence, _)| fences.contains(fence)) {
                     return None;
                 }
             }
@@ -96,7 +96,7 @@ pub fn check(calls: &[Call]) -> Verdict {
     for calls in by_key.into_values() {
         match check_lock(calls) {
             Verdict::Linearizable => {}
-            Verdict::Not(why) => return Verdict::Not(why),
+            Verdict::Not(reason) => return Verdict::Not(reason),
             Verdict::Unknown => all_known = false,
         }
     }
@@ -109,7 +109,7 @@ pub fn check(calls: &[Call]) -> Verdict {
 
 /// Removes from reads the grants that no client was told of.
 fn without_undelivered(mut calls: Vec<Call>) -> Vec<Call> {
-    let heard: BTreeSet<Fence> = calls
+    let delivered: BTreeSet<Fence> = calls
         .iter()
         .filter_map(|call| match call.told {
             CallOutcome::Granted { fence, .. } => Some(fence),
@@ -120,7 +120,7 @@ fn without_undelivered(mut calls: Vec<Call>) -> Vec<Call> {
         .collect();
     for call in &mut calls {
         if let CallOutcome::Read { fences } = &mut call.told {
-            fences.retain(|fence| heard.contains(fence));
+            fences.retain(|fence| delivered.contains(fence));
         }
     }
     calls

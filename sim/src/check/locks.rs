@@ -169,9 +169,9 @@ impl LockChecker {
 
     /// Whether a grant holds this lock, or was lost and keeps other clients out.
     pub fn is_blocking(&self, zone: ZoneId, fence: Fence, key: &Key) -> bool {
-        let place = (zone, fence);
-        let lost = self.lost.get(&place).map(|lost| &lost.parts);
-        let parts = self.live.get(&place).map(|live| &live.parts).or(lost);
+        let grant_id = (zone, fence);
+        let lost = self.lost.get(&grant_id).map(|lost| &lost.parts);
+        let parts = self.live.get(&grant_id).map(|live| &live.parts).or(lost);
         parts.is_some_and(|parts| parts.of(key).is_some())
     }
 
@@ -207,7 +207,7 @@ impl LockChecker {
         let grace = &mut self.grace;
         if grace
             .given
-            .is_none_or(|given| now.since(given) >= GRACE_INTERVAL)
+            .is_none_or(|began_at| now.since(began_at) >= GRACE_INTERVAL)
         {
             if before >= grace.until {
                 grace.alive_after = before;
@@ -242,8 +242,8 @@ impl LockChecker {
             Mode::Permits { n, .. } => Some(u64::from(n)),
             _ => None,
         };
-        let live = self.live.iter().map(|(place, live)| (place, &live.parts));
-        let lost = self.lost.iter().map(|(place, lost)| (place, &lost.parts));
+        let live = self.live.iter().map(|(grant_id, live)| (grant_id, &live.parts));
+        let lost = self.lost.iter().map(|(grant_id, lost)| (grant_id, &lost.parts));
         let mine = live.chain(lost).filter(|((z, _), _)| *z == zone);
         mine.filter_map(|(_, parts)| of(parts)).sum()
     }
@@ -259,8 +259,8 @@ impl LockChecker {
         self.granted += 1;
         self.touch(grant.zone, &grant.parts);
         for part in grant.parts.iter() {
-            let place = (grant.zone, part.key.clone());
-            let highest = self.highest.entry(place).or_default();
+            let lock = (grant.zone, part.key.clone());
+            let highest = self.highest.entry(lock).or_default();
             errors.check(grant.fence > *highest, "fences rise", || {
                 format!(
                     "{:?} granted under {} after {highest}",
@@ -269,10 +269,10 @@ impl LockChecker {
             });
             *highest = grant.fence;
             if let Mode::Permits { capacity, .. } = part.mode {
-                let place = (grant.zone, part.key.clone());
-                self.capacities.insert(place.clone(), capacity);
+                let lock = (grant.zone, part.key.clone());
+                self.capacities.insert(lock.clone(), capacity);
                 if at_once {
-                    let most = self.permitted.entry(place).or_default();
+                    let most = self.permitted.entry(lock).or_default();
                     *most = capacity.max(*most);
                 }
             }
@@ -282,16 +282,16 @@ impl LockChecker {
                     None => {}
                     Some(true) => self.shared += 1,
                     Some(false) => {
-                        let met = ((*zone, *fence), grant.fence, part.clone());
-                        self.met.push(met);
+                        let overlap = ((*zone, *fence), grant.fence, part.clone());
+                        self.met.push(overlap);
                     }
                 }
             }
             for ((zone, fence), lost) in &self.lost {
                 let other = lost.parts.of(&part.key).filter(|_| *zone == grant.zone);
                 if other.is_some_and(|other| !compatible(other.mode, part.mode)) {
-                    let met = ((*zone, *fence), grant.fence, part.clone());
-                    self.met.push(met);
+                    let overlap = ((*zone, *fence), grant.fence, part.clone());
+                    self.met.push(overlap);
                 }
             }
         }
@@ -396,12 +396,12 @@ impl LockChecker {
         errors.check(entered == stays, "each release leaves once", || {
             format!("fence {fence}: entered {was:?}, all {all}, then {entered}")
         });
-        let place = (zone, fence);
+        let grant_id = (zone, fence);
         if entered > 0
-            && let Some(live) = self.live.get_mut(&place)
+            && let Some(live) = self.live.get_mut(&grant_id)
         {
             live.entered = entered;
-        } else if let Some(live) = self.live.remove(&place) {
+        } else if let Some(live) = self.live.remove(&grant_id) {
             self.touch(zone, &live.parts);
             let session = live.session.filter(|_| live.last.is_some());
             if let Some(taken) = session.and_then(|session| self.taken.get_mut(&session)) {
@@ -438,8 +438,8 @@ impl LockChecker {
     }
 
     /// Whether an operator revoked an active grant.
-    pub fn is_revoked(&self, place: (ZoneId, Fence)) -> bool {
-        let live = self.live.get(&place);
+    pub fn is_revoked(&self, grant_id: (ZoneId, Fence)) -> bool {
+        let live = self.live.get(&grant_id);
         live.is_some_and(|live| live.last.is_some())
     }
 
@@ -477,10 +477,10 @@ impl LockChecker {
     }
 
     /// Keeps other clients out of a lost grant for as long as its lock delay.
-    fn begin_lock_delay(&mut self, place: (ZoneId, Fence), live: &LiveGrant, stamp: ClusterTime) {
+    fn begin_lock_delay(&mut self, grant_id: (ZoneId, Fence), live: &LiveGrant, stamp: ClusterTime) {
         if live.delay_ms > 0 {
             let (parts, until) = (live.parts.clone(), after_ms(stamp, live.delay_ms));
-            self.lost.insert(place, LostGrant { parts, until });
+            self.lost.insert(grant_id, LostGrant { parts, until });
         }
     }
 
@@ -511,9 +511,9 @@ impl LockChecker {
         Some(self.taken.get(&session).map_or(0, BTreeSet::len))
     }
 
-    /// An entry was applied, with room for `room` further ends. Whatever is overdue by more than the grace period must be
+    /// An entry was applied, with room for `budget` further ends. Whatever is overdue by more than the grace period must be
     /// gone, unless that room was used up too (rule 42).
-    pub fn on_applied(&mut self, stamp: ClusterTime, room: usize, errors: &mut Violations) {
+    pub fn on_applied(&mut self, stamp: ClusterTime, budget: usize, errors: &mut Violations) {
         let grace = self.grace;
         let over = |_: &_, lost: &mut LostGrant| grace.extend_deadline(lost.until) <= stamp;
         for (_, lost) in self.lost.extract_if(.., over) {
@@ -541,17 +541,17 @@ impl LockChecker {
             );
         }
         self.before = stamp;
-        let unsaid = self.unsaid.min(room);
+        let unsaid = self.unsaid.min(budget);
         self.unsaid -= unsaid;
-        if unsaid == room {
+        if unsaid == budget {
             return;
         }
         let late = |deadline: ClusterTime| grace.extend_deadline(deadline) < stamp;
         let is_over = |live: &LiveGrant| match live.last {
             // The end of a renewed grant is told in whole milliseconds.
             Some(last) => {
-                let told = live.deadline.map_or(last, |deadline| after_ms(deadline, 1));
-                late(last.min(told))
+                let reported = live.deadline.map_or(last, |deadline| after_ms(deadline, 1));
+                late(last.min(reported))
             }
             None => live.deadline.is_some_and(late),
         };

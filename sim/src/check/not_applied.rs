@@ -67,9 +67,9 @@ impl NotAppliedChecker {
     /// A server received a request.
     pub fn on_request(&mut self, (node, boot): (NodeId, Boot), tag: Tag, request: &Request) {
         if let Some(name) = RequestIdentity::of_request(request) {
-            let place = (node, boot, name);
-            *self.taken.entry(place.clone()).or_default() += 1;
-            self.asked.insert(tag, place);
+            let received = (node, boot, name);
+            *self.taken.entry(received.clone()).or_default() += 1;
+            self.asked.insert(tag, received);
         }
     }
 
@@ -111,16 +111,16 @@ impl NotAppliedChecker {
         };
         // The claim of a user that lost its right was in the queue already, and leaves it.
         let is_barred = matches!(failure, Failure::Unauthenticated(_) | Failure::Forbidden(_));
-        let is_new = |place: &ReceivedRequest| !(is_barred && self.done.contains(place));
-        let asked = self.asked.remove(&tag).filter(|_| is_promise);
-        let Some(place) = asked.filter(is_new) else {
+        let is_new = |received: &ReceivedRequest| !(is_barred && self.done.contains(received));
+        let tagged = self.asked.remove(&tag).filter(|_| is_promise);
+        let Some(received) = tagged.filter(is_new) else {
             return;
         };
-        let taken = self.taken.entry(place.clone()).or_default();
+        let taken = self.taken.entry(received.clone()).or_default();
         *taken = taken.saturating_sub(1);
-        let is_done = self.is_judged && *taken == 0 && self.done.contains(&place);
+        let is_done = self.is_judged && *taken == 0 && self.done.contains(&received);
         errors.check(!is_done, "what was refused is not carried out", || {
-            format!("{place:?} was carried out, and then answered {failure:?}")
+            format!("{received:?} was carried out, and then answered {failure:?}")
         });
     }
 
@@ -131,11 +131,11 @@ impl NotAppliedChecker {
         let Some(name) = RequestIdentity::of_command(command) else {
             return;
         };
-        let place = (node, boot, name);
-        let is_refused = self.is_judged && self.taken.get(&place) == Some(&0);
+        let received = (node, boot, name);
+        let is_refused = self.is_judged && self.taken.get(&received) == Some(&0);
         errors.check(!is_refused, "what was refused is not carried out", || {
             format!("{command:?}, of which its server had said that nothing was changed")
         });
-        self.done.insert(place);
+        self.done.insert(received);
     }
 }

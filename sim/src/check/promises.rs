@@ -119,11 +119,11 @@ impl PromiseChecker {
             let Some(held) = held.filter(counts) else {
                 continue;
             };
-            let told = part.reports.iter().find(|report| report.slot == *slot);
-            let is_told = told.is_some_and(|told| told.ballot > held || told.entry.hash() == *hash);
-            errors.check(is_told, "a promise tells what is on the disk", || {
-                let told = told.map(|told| told.ballot);
-                format!("server {number} holds slot {slot} under {held}, and tells {told:?} of it")
+            let reported = part.reports.iter().find(|report| report.slot == *slot);
+            let is_reported = reported.is_some_and(|reported| reported.ballot > held || reported.entry.hash() == *hash);
+            errors.check(is_reported, "a promise tells what is on the disk", || {
+                let reported = reported.map(|reported| reported.ballot);
+                format!("server {number} holds slot {slot} under {held}, and tells {reported:?} of it")
             });
         }
     }
@@ -272,14 +272,14 @@ impl PromiseChecker {
             .map(|held| (held.slot, (held.ballot, held.entry.hash())))
             .collect();
         for (slot, (ballot, hash)) in self.image.range(recovered.decided.next()..) {
-            let kept = found.get(slot).is_some_and(|(found_ballot, found_hash)| {
+            let is_recovered = found.get(slot).is_some_and(|(found_ballot, found_hash)| {
                 match (found_ballot, ballot) {
                     (None, _) => true,
                     (Some(_), None) => found_hash == hash,
                     (Some(new), Some(old)) => new > old || (new == old && found_hash == hash),
                 }
             });
-            errors.check(kept, "recovery never forgets", || {
+            errors.check(is_recovered, "recovery never forgets", || {
                 format!("server {name} forgot slot {slot} under {ballot:?}")
             });
         }

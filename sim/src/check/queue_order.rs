@@ -16,14 +16,14 @@ use tenure_core::protocol::lock_set::{LockSet, Part};
 struct QueueKey(bool, Duration, TicketId);
 
 impl QueueKey {
-    fn of(acquire: &Acquire, came: ClusterTime, ticket: TicketId) -> Self {
+    fn of(acquire: &Acquire, arrived: ClusterTime, ticket: TicketId) -> Self {
         let levels_below = u32::from(9 - acquire.priority);
         let minutes = Duration::from_secs(60) * levels_below;
-        Self(true, came.since(ClusterTime::ZERO) + minutes, ticket)
+        Self(true, arrived.since(ClusterTime::ZERO) + minutes, ticket)
     }
 
-    fn of_conversion(came: ClusterTime, ticket: TicketId) -> Self {
-        Self(false, came.since(ClusterTime::ZERO), ticket)
+    fn of_conversion(arrived: ClusterTime, ticket: TicketId) -> Self {
+        Self(false, arrived.since(ClusterTime::ZERO), ticket)
     }
 }
 
@@ -61,10 +61,10 @@ impl QueueOrderChecker {
         &mut self,
         zone: ZoneId,
         ticket: TicketId,
-        (acquire, came): (&Acquire, ClusterTime),
+        (acquire, arrived): (&Acquire, ClusterTime),
         errors: &mut Violations,
     ) -> bool {
-        let turn = QueueKey::of(acquire, came, ticket);
+        let turn = QueueKey::of(acquire, arrived, ticket);
         let passes = self.enqueue((zone, &acquire.parts), turn, acquire.any.is_some(), errors);
         if acquire.parts.indirect().is_some() {
             // The log does not tell in which queue it waits. It must still pass no other claim.
@@ -79,10 +79,10 @@ impl QueueOrderChecker {
         ticket: TicketId,
         zone: ZoneId,
         parts: &LockSet,
-        came: ClusterTime,
+        arrived: ClusterTime,
         errors: &mut Violations,
     ) {
-        let turn = QueueKey::of_conversion(came, ticket);
+        let turn = QueueKey::of_conversion(arrived, ticket);
         self.enqueue((zone, parts), turn, false, errors);
     }
 
@@ -176,11 +176,11 @@ impl QueueOrderChecker {
     pub fn on_granted_at_once(
         &self,
         zone: ZoneId,
-        (acquire, came): (&Acquire, ClusterTime),
+        (acquire, arrived): (&Acquire, ClusterTime),
         errors: &mut Violations,
     ) {
         let newest = TicketId::new(u64::MAX);
-        let turn = QueueKey::of(acquire, came, newest);
+        let turn = QueueKey::of(acquire, arrived, newest);
         self.check_no_overtaking((zone, &acquire.parts), turn, errors);
     }
 
@@ -189,10 +189,10 @@ impl QueueOrderChecker {
         &self,
         zone: ZoneId,
         parts: &LockSet,
-        came: ClusterTime,
+        arrived: ClusterTime,
         errors: &mut Violations,
     ) {
-        let turn = QueueKey::of_conversion(came, TicketId::new(u64::MAX));
+        let turn = QueueKey::of_conversion(arrived, TicketId::new(u64::MAX));
         self.check_no_overtaking((zone, parts), turn, errors);
     }
 

@@ -71,13 +71,13 @@ impl ReadChecker {
             },
         );
         let held = self.holders_at(slot, zone, &view.key);
-        let mut told: Vec<Fence> = view.holders.iter().map(|holder| holder.fence).collect();
-        told.sort_unstable();
+        let mut reported: Vec<Fence> = view.holders.iter().map(|holder| holder.fence).collect();
+        reported.sort_unstable();
         // A grant past its deadline is dead, swept or not, and the answer may omit it.
-        let same = told.iter().all(|fence| held.contains(fence));
+        let same = reported.iter().all(|fence| held.contains(fence));
         errors.check(same, "a read tells what the log says", || {
             format!(
-                "{:?} at {slot}: told {told:?}, the log has {held:?}",
+                "{:?} at {slot}: told {reported:?}, the log has {held:?}",
                 view.key
             )
         });
@@ -101,9 +101,9 @@ impl ReadChecker {
             view.fence == verdict.fence && verdict.highest >= Some(verdict.fence)
         });
         // The answer may omit grants that expired, as with a read.
-        let told = verdict.held.iter().map(|view| view.fence);
-        let mut told = told.chain(verdict.highest);
-        let same = is_named && told.all(|fence| held.contains(&fence));
+        let reported = verdict.held.iter().map(|view| view.fence);
+        let mut reported = reported.chain(verdict.highest);
+        let same = is_named && reported.all(|fence| held.contains(&fence));
         errors.check(same, "a read tells what the log says", || {
             format!("{verdict:?} at {slot}, the log has {held:?}")
         });

@@ -76,8 +76,8 @@ impl DeadlineChecker {
         let CommandId { node, boot, .. } = command.command_id;
         let begin = self.begins.get(&(node, boot, name.clone()));
         // A server with a wrong clock cannot tell for how long it has had a request.
-        let is_judged = self.done.insert(name) && errors.clock_slack == 0;
-        let Some(begin) = begin.filter(|_| is_judged) else {
+        let is_checked = self.done.insert(name) && errors.clock_slack == 0;
+        let Some(begin) = begin.filter(|_| is_checked) else {
             return;
         };
         // When the request began, agreed time was at most that of the next entry.

@@ -48,11 +48,11 @@ impl Clock {
 
     /// The first moment at which the clock shows at least `local`, if it is not changed before.
     pub fn true_time_of(&self, now: Nanos, local: HostTime) -> Nanos {
-        let wanted = local.as_nanos();
-        if wanted <= self.read.max(self.source_time(now)) {
+        let target = local.as_nanos();
+        if target <= self.read.max(self.source_time(now)) {
             return now;
         }
-        let ahead = i128::from(wanted - self.anchor_local);
+        let ahead = i128::from(target - self.anchor_local);
         let elapsed = ahead * 1_000_000 / (1_000_000 + i128::from(self.rate_ppm)) + 2;
         self.anchor_true + u64::try_from(elapsed).unwrap_or(0)
     }
@@ -121,9 +121,9 @@ mod tests {
     #[test]
     fn when_is_the_moment_at_which_it_shows_it() {
         let mut clock = Clock::new(100, 5_000_000_000, -300);
-        let wanted = HostTime::from_nanos(5_010_000_000);
-        let moment = clock.true_time_of(100, wanted);
-        assert!(clock.clone().read(moment - 10) < wanted);
-        assert!(clock.read(moment) >= wanted);
+        let target = HostTime::from_nanos(5_010_000_000);
+        let moment = clock.true_time_of(100, target);
+        assert!(clock.clone().read(moment - 10) < target);
+        assert!(clock.read(moment) >= target);
     }
 }

@@ -245,22 +245,22 @@ impl Disk {
             !gone
         });
         for file in self.files.values_mut() {
-            let (mut kept, mut lost) = (0, 0);
+            let (mut survived, mut lost) = (0, 0);
             file.durable.resize(file.cache.len(), 0);
             for sector in std::mem::take(&mut file.dirty) {
                 let keep = fate.draw_survival(rand);
                 let range = file.sector_range(sector);
                 if keep {
-                    kept += 1;
+                    survived += 1;
                     let File { cache, durable, .. } = file;
                     durable[range.clone()].copy_from_slice(&cache[range]);
                 } else {
                     lost += 1;
                 }
             }
-            marks.sometimes(kept > 0, Mark::SectorKept);
+            marks.sometimes(survived > 0, Mark::SectorKept);
             marks.sometimes(lost > 0, Mark::SectorLost);
-            marks.sometimes(kept > 0 && lost > 0, Mark::Torn);
+            marks.sometimes(survived > 0 && lost > 0, Mark::Torn);
             file.cache.clone_from(&file.durable);
         }
     }

@@ -278,9 +278,9 @@ impl Net {
         let mut rand = self.rand.clone();
         let mut draws = rand.seek_to_time(now).clone();
         let needed = self.servers / 2;
-        let place =
+        let position =
             (frame.to + self.servers - frame.from + draws.index(self.servers)) % self.servers;
-        draws.chance(self.knobs.thin_ppm) && place >= needed
+        draws.chance(self.knobs.thin_ppm) && position >= needed
     }
 
     fn arrival_time(&mut self, now: Nanos, index: usize, bytes: usize, marks: &mut Marks) -> Nanos {

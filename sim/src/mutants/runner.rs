@@ -99,8 +99,8 @@ impl MutantRunner {
         if applied.status.success() {
             return Ok(());
         }
-        let why = String::from_utf8_lossy(&applied.stderr);
-        Err(format!("{} no longer applies: {why}", mutant.name))
+        let stderr = String::from_utf8_lossy(&applied.stderr);
+        Err(format!("{} no longer applies: {stderr}", mutant.name))
     }
 
     /// Puts as many mutants as possible into one build, and returns their names.
@@ -139,7 +139,7 @@ impl MutantRunner {
         // One build for each mutant would take hours.
         let tree = self.tree.display();
         self.build()
-            .map_err(|why| format!("the tree with all mutants, in {tree}, {why}"))?;
+            .map_err(|reason| format!("the tree with all mutants, in {tree}, {reason}"))?;
         fs::copy(self.built_binary(), self.woven_binary()).map_err(error_text)?;
         Ok(woven)
     }
@@ -185,8 +185,8 @@ impl MutantRunner {
         if built.status.success() {
             return Ok(());
         }
-        let why = String::from_utf8_lossy(&built.stderr);
-        Err(format!("does not compile: {why}"))
+        let stderr = String::from_utf8_lossy(&built.stderr);
+        Err(format!("does not compile: {stderr}"))
     }
 
     /// Hunts a mutant. One that is not `woven` is built first, which overwrites the tree of the
@@ -204,7 +204,7 @@ impl MutantRunner {
         let mut sim = self.woven_binary();
         if !woven {
             self.build()
-                .map_err(|why| format!("{} {why}", mutant.name))?;
+                .map_err(|reason| format!("{} {reason}", mutant.name))?;
             sim = self.built_binary();
         }
         let scenario = mutant

@@ -21,7 +21,7 @@ struct Function<'a> {
 /// there.
 fn skip_literal_or_comment(text: &str, at: usize) -> usize {
     let rest = &text[at..];
-    let find = |what: &str, from: usize| rest[from..].find(what).map(|end| from + end + what.len());
+    let find = |needle: &str, from: usize| rest[from..].find(needle).map(|end| from + end + needle.len());
     let len = if rest.starts_with("//") {
         rest.find('\n')
     } else if rest.starts_with("/*") {
@@ -54,8 +54,8 @@ fn is_identifier_char(c: char) -> bool {
     c.is_alphanumeric() || c == '_'
 }
 
-/// The first of `wanted` outside of parentheses, from `at` on.
-fn find_outside_parens(text: &str, mut at: usize, wanted: &[char]) -> Option<usize> {
+/// The first of `targets` outside of parentheses, from `at` on.
+fn find_outside_parens(text: &str, mut at: usize, targets: &[char]) -> Option<usize> {
     let mut depth = 0;
     while let Some(c) = text[at..].chars().next() {
         let end = skip_literal_or_comment(text, at);
@@ -63,7 +63,7 @@ fn find_outside_parens(text: &str, mut at: usize, wanted: &[char]) -> Option<usi
             at = end;
             continue;
         }
-        if depth == 0 && wanted.contains(&c) {
+        if depth == 0 && targets.contains(&c) {
             return Some(at);
         }
         match c {
@@ -152,15 +152,15 @@ impl MutantSchema {
             {
                 return false;
             }
-            for (place, (before, after)) in before.into_iter().zip(after).enumerate() {
+            for (index, (before, after)) in before.into_iter().zip(after).enumerate() {
                 let body = &new[after.body];
                 if old[before.body] != *body {
-                    taken.push((name.clone(), place, body.to_owned()));
+                    taken.push((name.clone(), index, body.to_owned()));
                 }
             }
         }
-        for (name, place, body) in taken {
-            let bodies = self.files.entry(name).or_default().entry(place);
+        for (name, index, body) in taken {
+            let bodies = self.files.entry(name).or_default().entry(index);
             bodies.or_default().insert(number, body);
         }
         true
@@ -184,8 +184,8 @@ impl MutantSchema {
             return woven;
         };
         // From the end, so that earlier positions stay valid.
-        for (place, bodies) in choices.iter().rev() {
-            let Some(Function { at, body, .. }) = functions.get(*place) else {
+        for (index, bodies) in choices.iter().rev() {
+            let Some(Function { at, body, .. }) = functions.get(*index) else {
                 continue;
             };
             let arms = bodies.iter();

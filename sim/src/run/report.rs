@@ -78,11 +78,11 @@ thread_local! {
 /// Keeps the message of a panic instead of printing it, because it is the result of a run.
 pub fn capture_panics() {
     set_hook(Box::new(|info| {
-        let place = info
+        let location = info
             .location()
             .map_or_else(String::new, |at| format!(" at {at}"));
         let text = info.payload_as_str().unwrap_or("a panic without words");
-        PANIC.with_borrow_mut(|panic| *panic = Some(format!("{text}{place}")));
+        PANIC.with_borrow_mut(|panic| *panic = Some(format!("{text}{location}")));
     }));
 }
 
@@ -109,8 +109,8 @@ impl RunViolation {
     /// Whether both are probably the same bug: the property is the same, and for panics also the
     /// place in the source.
     pub fn is_same_bug(&self, other: &Self) -> bool {
-        let place = |broken: &Self| broken.text.rsplit(" at ").next().map(str::to_owned);
-        self.law == other.law && (self.law != ASSERTION || place(self) == place(other))
+        let location = |broken: &Self| broken.text.rsplit(" at ").next().map(str::to_owned);
+        self.law == other.law && (self.law != ASSERTION || location(self) == location(other))
     }
 }
 
@@ -164,11 +164,11 @@ impl Totals {
             let again = run_plan(Plan::draw(scenario, seed), seed, Verbosity::No);
             ran.broken = check_determinism(&ran, &again);
         }
-        let RunViolation { law, text, .. } = self.add(ran)?;
+        let RunViolation { law: property, text, .. } = self.add(ran)?;
         self.failures.push(Failure {
             seed,
             scenario,
-            law,
+            law: property,
             text,
         });
         self.failures.last()

@@ -44,7 +44,7 @@ pub fn format_line(now: Nanos, server: &Server, event: &str) -> String {
 pub fn describe_output(output: &Output) -> Option<String> {
     match output {
         Output::Send { to, message } => {
-            describe_message(message).map(|said| format!("-> {to}  {said}"))
+            describe_message(message).map(|text| format!("-> {to}  {text}"))
         }
         Output::Reply { reply, .. } => Some(format!("answers {}", describe_reply(reply))),
         Output::Promise {
@@ -171,8 +171,8 @@ pub fn describe_message(message: &Message) -> Option<String> {
     if let Message::Decided { first, entries, .. } = message {
         return Some(format!("chosen is {}", describe_entries(*first, entries)));
     }
-    let said = describe_read_message(message).or_else(|| describe_snapshot_message(message));
-    said.or_else(|| Some(variant_name(message).to_lowercase()))
+    let text = describe_read_message(message).or_else(|| describe_snapshot_message(message));
+    text.or_else(|| Some(variant_name(message).to_lowercase()))
 }
 
 fn describe_reports(reports: &[AcceptedReport]) -> String {
@@ -216,19 +216,19 @@ fn describe_snapshot_message(message: &Message) -> Option<String> {
 }
 
 fn describe_entries(first: Slot, entries: &[Entry]) -> String {
-    let mut told: Vec<(u64, u64, String)> = Vec::new();
+    let mut runs: Vec<(u64, u64, String)> = Vec::new();
     for (slot, entry) in (first.get()..).zip(entries) {
-        let what = describe_entry(entry);
-        match told.last_mut() {
-            Some((_, last, before)) if *before == what => *last = slot,
-            Some(_) | None => told.push((slot, slot, what)),
+        let text = describe_entry(entry);
+        match runs.last_mut() {
+            Some((_, last, before)) if *before == text => *last = slot,
+            Some(_) | None => runs.push((slot, slot, text)),
         }
     }
-    let words = told.iter().map(|(first, last, what)| {
+    let words = runs.iter().map(|(first, last, text)| {
         if first == last {
-            format!("{first} {what}")
+            format!("{first} {text}")
         } else {
-            format!("{first} to {last} {what}")
+            format!("{first} to {last} {text}")
         }
     });
     let words: Vec<String> = words.collect();
@@ -276,9 +276,9 @@ fn describe_reply(reply: &Reply) -> String {
         return format!("held by {holder} (slot {slot})");
     }
     if let Reply::Failed(failure) = reply {
-        let why = failure.to_string();
-        let end = why.find(';').unwrap_or(why.len());
-        return format!("not: {}", &why[..end]);
+        let reason = failure.to_string();
+        let end = reason.find(';').unwrap_or(reason.len());
+        return format!("not: {}", &reason[..end]);
     }
     variant_name(reply).to_lowercase()
 }

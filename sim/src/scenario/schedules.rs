@@ -111,14 +111,14 @@ fn draw_faults(knobs: &NemesisKnobs, safety: Nanos, seed: u64) -> Vec<PlannedFau
     let mut rand = Rand::stream(seed, "faults");
     let mut at = 500 * MS + rand.exponential(every);
     while at < safety {
-        let mut drawn = rand.below(total);
+        let mut roll = rand.below(total);
         for (trouble, weight) in &knobs.troubles {
-            if drawn < *weight {
+            if roll < *weight {
                 let trouble = *trouble;
                 faults.push(PlannedFault { at, trouble });
                 break;
             }
-            drawn -= weight;
+            roll -= weight;
         }
         at += MS + rand.exponential(every);
     }

@@ -75,8 +75,8 @@ impl TinyLimits {
 
     fn draw_some(rand: &mut Rand, each_ppm: u64) -> Self {
         let mut some = |low, high| {
-            let drawn = rand.log_uniform(low, high);
-            rand.chance(each_ppm).then_some(drawn as usize)
+            let value = rand.log_uniform(low, high);
+            rand.chance(each_ppm).then_some(value as usize)
         };
         let (commands, waiters, reads) = (some(1, 64), some(1, 64), some(1, 64));
         Self {

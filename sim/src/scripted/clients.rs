@@ -17,11 +17,11 @@ impl ScriptedCluster {
     /// The connection of the client with this name, which stays the same.
     fn client_connection(&mut self, name: &str) -> u64 {
         let known = self.clients.iter().position(|other| other == name);
-        let place = known.unwrap_or_else(|| {
+        let index = known.unwrap_or_else(|| {
             self.clients.push(name.to_owned());
             self.clients.len() - 1
         });
-        place as u64
+        index as u64
     }
 
     /// The request key of a client's claim of the lock, which stays the same.
@@ -132,9 +132,9 @@ impl ScriptedCluster {
 
     fn request_change(&mut self, number: usize, change: Change, wish: &str) {
         self.checkers.apply_chosen(&mut self.marks);
-        let asked = operator::change_request(self.checkers.history.shared_config(), change, 1);
+        let request = operator::change_request(self.checkers.history.shared_config(), change, 1);
         self.record_event(number - 1, &format!("the operator asks it to {wish}"));
-        self.push_input(number - 1, asked);
+        self.push_input(number - 1, request);
         self.run_until_idle();
     }
 }

@@ -182,10 +182,10 @@ impl ScriptedCluster {
     }
 
     fn is_lost(&self, from: usize, to: usize, message: &Message) -> bool {
-        let said = describe_message(message).unwrap_or_default();
+        let text = describe_message(message).unwrap_or_default();
         let mut lost = self.lost.iter();
         self.cut.contains(&(from, to))
-            || lost.any(|(a, b, kind)| (*a, *b) == (from, to) && said.starts_with(kind))
+            || lost.any(|(a, b, kind)| (*a, *b) == (from, to) && text.starts_with(kind))
     }
 
     fn send(&mut self, from: usize, to: usize, message: Message) {

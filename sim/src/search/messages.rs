@@ -58,21 +58,21 @@ impl World {
         word: &SentMessage,
     ) -> Result<(Server, Vec<(NodeId, Message)>), String> {
         let mut server = Server::clone(&self.servers[word.to]);
-        let (mut effects, mut said) = (Vec::new(), Vec::new());
+        let (mut effects, mut sent) = (Vec::new(), Vec::new());
         server.receive(word, &mut effects);
-        server.perform_and_store(effects, None, &mut said)?;
+        server.perform_and_store(effects, None, &mut sent)?;
         server.update_fingerprint();
-        Ok((server, said))
+        Ok((server, sent))
     }
 
     /// Adds sent messages to the state, without those that have no effect.
-    pub(super) fn add_messages(&mut self, from: (usize, u64), said: Vec<(NodeId, Message)>) {
-        for (to, message) in said {
+    pub(super) fn add_messages(&mut self, from: (usize, u64), sent: Vec<(NodeId, Message)>) {
+        for (to, message) in sent {
             if let Some(word) = self.to_sent_message(from, to, message)
                 && (self.remembers || !self.is_obsolete(&word))
-                && let Err(place) = self.message_position(&word)
+                && let Err(position) = self.message_position(&word)
             {
-                Rc::make_mut(&mut self.words).insert(place, Rc::new(word));
+                Rc::make_mut(&mut self.words).insert(position, Rc::new(word));
             }
         }
         if !self.remembers {
@@ -141,12 +141,12 @@ impl World {
     /// Whether a message leaves its receiver unchanged, and causes only messages that were already
     /// sent.
     fn is_redundant(&self, word: &SentMessage) -> bool {
-        let Ok((server, said)) = self.try_deliver(word) else {
+        let Ok((server, sent)) = self.try_deliver(word) else {
             return false; // it violates a property: let the search find that
         };
         let before = &self.servers[word.to];
         server.print == before.print
-            && said.into_iter().all(|(to, message)| {
+            && sent.into_iter().all(|(to, message)| {
                 let word = self.to_sent_message((word.to, before.boot), to, message);
                 word.is_none_or(|word| {
                     self.message_position(&word).is_ok() || self.is_obsolete(&word)

@@ -251,10 +251,10 @@ impl Server {
     }
 
     /// Sends the messages whose promises and records are durable.
-    fn release_messages(&mut self, said: &mut Vec<(NodeId, Message)>) {
+    fn release_messages(&mut self, sent: &mut Vec<(NodeId, Message)>) {
         for (until, to, message) in std::mem::take(&mut self.held) {
             if self.is_durable(until) {
-                said.push((to, message));
+                sent.push((to, message));
             } else {
                 self.held.push((until, to, message));
             }
@@ -267,13 +267,13 @@ impl Server {
         &mut self,
         effects: Vec<Effect>,
         crash_after: Option<u8>,
-        said: &mut Vec<(NodeId, Message)>,
+        sent: &mut Vec<(NodeId, Message)>,
     ) -> Result<bool, String> {
         let mut effects = effects;
         let mut stored = 0;
         loop {
             self.replica.on_flush(NOW, &mut effects);
-            self.perform_effects(std::mem::take(&mut effects), said)?;
+            self.perform_effects(std::mem::take(&mut effects), sent)?;
             if crash_after == Some(stored) {
                 return Ok(true);
             }
@@ -295,7 +295,7 @@ impl Server {
     fn perform_effects(
         &mut self,
         effects: Vec<Effect>,
-        said: &mut Vec<(NodeId, Message)>,
+        sent: &mut Vec<(NodeId, Message)>,
     ) -> Result<(), String> {
         for effect in effects {
             match effect {
@@ -313,7 +313,7 @@ impl Server {
                 other => drop(other),
             }
         }
-        self.release_messages(said);
+        self.release_messages(sent);
         Ok(())
     }
 }
@@ -356,16 +356,16 @@ impl World {
     pub(super) fn possible_steps(&self, bounds: &Bounds) -> Vec<Step> {
         let mut steps = Vec::new();
         let crashes = self.crashed < bounds.crashes;
-        let mut add = |what: StepEvent| {
-            let nothing = matches!(what, StepEvent::Nothing(_));
+        let mut add = |event: StepEvent| {
+            let nothing = matches!(event, StepEvent::Nothing(_));
             if !nothing {
                 let crash_after = None;
-                steps.push(Step { what, crash_after });
+                steps.push(Step { what: event, crash_after });
             }
             let most = if nothing { 1 } else { STORED_MAX };
             for stored in (0..most).filter(|_| crashes) {
                 let crash_after = Some(stored);
-                steps.push(Step { what, crash_after });
+                steps.push(Step { what: event, crash_after });
             }
         };
         for word in self.words.iter() {
@@ -392,12 +392,12 @@ impl World {
     }
 
     fn find_message(&self, print: u64) -> Option<&Rc<SentMessage>> {
-        let place = self.words.binary_search_by_key(&print, |word| word.print);
-        place.ok().map(|place| &self.words[place])
+        let position = self.words.binary_search_by_key(&print, |word| word.print);
+        position.ok().map(|position| &self.words[position])
     }
 
-    fn server_of(&self, what: StepEvent) -> usize {
-        match what {
+    fn server_of(&self, event: StepEvent) -> usize {
+        match event {
             StepEvent::Begin => 0,
             StepEvent::Hear(print) => self.find_message(print).map_or(0, |word| word.to),
             StepEvent::Stand(index)
@@ -445,8 +445,8 @@ impl World {
             );
             server.replica.change_voters(&shared, applied, &mut effects);
         }
-        let mut said = Vec::new();
-        let crashed = server.perform_and_store(effects, step.crash_after, &mut said)?;
+        let mut sent = Vec::new();
+        let crashed = server.perform_and_store(effects, step.crash_after, &mut sent)?;
         // Messages from before the crash belong to the start that crashed.
         let boot = server.boot;
         if crashed {
@@ -455,7 +455,7 @@ impl World {
         }
         server.update_fingerprint();
         next.servers[index] = Rc::new(server);
-        next.add_messages((index, boot), said);
+        next.add_messages((index, boot), sent);
         next.update_fingerprint();
         Ok(next)
     }
@@ -465,9 +465,9 @@ impl World {
         let words = match step.what {
             StepEvent::Begin => "begin".to_owned(),
             StepEvent::Hear(print) => self.find_message(print).map_or_else(String::new, |word| {
-                let said =
+                let text =
                     crate::run::transcript::describe_message(&word.message).unwrap_or_default();
-                format!("{} hears from {}: {said}", word.to + 1, word.from + 1)
+                format!("{} hears from {}: {text}", word.to + 1, word.from + 1)
             }),
             StepEvent::Stand(index) => format!("{} stands", index + 1),
             StepEvent::Propose(index) => format!("{} is given a command", index + 1),

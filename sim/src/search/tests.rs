@@ -43,10 +43,10 @@ fn a_lie_is_found_out_by_a_shortest_schedule() {
             time: Duration::from_secs(120),
             ..Bounds::default()
         };
-        let (law, schedule) = search(&bounds).broken.expect("the lie is found out");
+        let (invariant, schedule) = search(&bounds).broken.expect("the lie is found out");
         assert!(
-            law.starts_with("a later ballot proposes what is chosen"),
-            "{law}"
+            invariant.starts_with("a later ballot proposes what is chosen"),
+            "{invariant}"
         );
         assert_eq!(schedule.len(), steps + 1, "{schedule:#?}");
     }
@@ -63,10 +63,10 @@ fn a_hidden_stop_sign_is_found_out() {
         time: Duration::from_secs(120),
         ..Bounds::default()
     };
-    let (law, schedule) = search(&bounds).broken.expect("the lie is found out");
+    let (invariant, schedule) = search(&bounds).broken.expect("the lie is found out");
     assert!(
-        law.starts_with("a later ballot proposes what is chosen"),
-        "{law}"
+        invariant.starts_with("a later ballot proposes what is chosen"),
+        "{invariant}"
     );
     assert_eq!(schedule.len(), 11, "{schedule:#?}");
 }

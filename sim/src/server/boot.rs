@@ -68,8 +68,8 @@ impl Server {
         match superblock::open(copies, self.since_1970(now)) {
             Ok(pending) => Some(self.write_superblock_copy(now, pending, 0, marks)),
             Err(error) => {
-                let why = format!("{error}");
-                self.on_boot_failed("a crash leaves a superblock", why, marks, errors);
+                let reason = format!("{error}");
+                self.on_boot_failed("a crash leaves a superblock", reason, marks, errors);
                 None
             }
         }
@@ -85,14 +85,14 @@ impl Server {
     /// The server refuses to serve from its disk. That is right only if the disk was damaged.
     fn on_boot_failed(
         &self,
-        law: &'static str,
-        why: String,
+        property: &'static str,
+        reason: String,
         marks: &mut Marks,
         errors: &mut Violations,
     ) {
         let is_damaged = self.door.lost == Some(DataLoss::Damaged);
         marks.sometimes(is_damaged, Mark::DamageNoticed);
-        errors.check(is_damaged, law, || why);
+        errors.check(is_damaged, property, || reason);
     }
 
     /// Makes a new data directory, which is synced before the run begins.
@@ -168,7 +168,7 @@ impl Server {
             BootStep::Tail {
                 durable,
                 tail,
-                kept,
+                kept: snapshots,
                 syncs,
             } => {
                 for sync in &syncs {
@@ -176,16 +176,16 @@ impl Server {
                 }
                 let (recovered, writer) = tail.confirm_durable();
                 marks.sometimes(!recovered.accepted.is_empty(), Mark::Recovered);
-                marks.sometimes(kept.1.is_some(), Mark::Restored);
+                marks.sometimes(snapshots.1.is_some(), Mark::Restored);
                 self.check_recovered(&recovered, checkers);
-                if let Some(restored) = &kept.1 {
+                if let Some(restored) = &snapshots.1 {
                     checkers.on_installed(self.index, restored.id, &restored.machine);
                     // The name may have become durable in the moment of the crash.
                     checkers.promises[self.index].on_snapshot(restored.id.slot);
                 }
                 let first = durable.superblock().first_segment;
                 let storage = Storage::new(durable, writer);
-                self.start_process(now, recovered, storage, *kept);
+                self.start_process(now, recovered, storage, *snapshots);
                 self.on_truncated(first); // what a crash brought back
                 None
             }
@@ -199,20 +199,20 @@ impl Server {
         checkers: &mut Checkers,
         marks: &mut Marks,
     ) -> Option<Nanos> {
-        let kept = match self.read_snapshots(self.state_scope(durable.superblock())) {
-            Ok(kept) => kept,
+        let snapshots = match self.read_snapshots(self.state_scope(durable.superblock())) {
+            Ok(snapshots) => snapshots,
             Err(damage) => {
-                let law = "a crash leaves whole snapshots";
-                self.on_boot_failed(law, damage, marks, &mut checkers.errors);
+                let property = "a crash leaves whole snapshots";
+                self.on_boot_failed(property, damage, marks, &mut checkers.errors);
                 return None;
             }
         };
-        let whole = kept.1.as_ref().map_or(Slot::new(0), |found| found.id.slot);
+        let whole = snapshots.1.as_ref().map_or(Slot::new(0), |found| found.id.slot);
         let tail = match self.read_log(durable.superblock(), whole) {
             Ok(tail) => tail,
             Err(damage) => {
-                let law = "a crash leaves a log";
-                self.on_boot_failed(law, damage, marks, &mut checkers.errors);
+                let property = "a crash leaves a log";
+                self.on_boot_failed(property, damage, marks, &mut checkers.errors);
                 return None;
             }
         };
@@ -232,7 +232,7 @@ impl Server {
             step: BootStep::Tail {
                 durable,
                 tail: Box::new(tail),
-                kept: Box::new(kept),
+                kept: Box::new(snapshots),
                 syncs,
             },
         }));

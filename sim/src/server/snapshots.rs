@@ -119,12 +119,12 @@ fn read_snapshot_file(id: SnapshotId, bytes: &[u8]) -> Result<(ChunkIndex, Vec<B
     let mut reader = SnapshotReader::new(CLUSTER, id, bytes.len() as u64);
     let (mut at, mut chunks) = (0, Vec::new());
     while !reader.is_done() {
-        let wanted = reader.bytes_needed().map_err(|damage| damage.to_string())?;
-        let taken = reader.feed(&bytes[at..at + wanted]);
+        let needed = reader.bytes_needed().map_err(|damage| damage.to_string())?;
+        let taken = reader.feed(&bytes[at..at + needed]);
         if let Some(chunk) = taken.map_err(|damage| damage.to_string())? {
             chunks.push(Bytes::copy_from_slice(chunk));
         }
-        at += wanted;
+        at += needed;
     }
     Ok((reader.finish(), chunks))
 }
@@ -320,10 +320,10 @@ impl Server {
         let is_witness = process.node.view().machine.scope() == StateScope::Witness;
         marks.sometimes(is_witness, Mark::OpaqueTaken);
         process.snapshots.drop_old(disk, KEPT, &keep);
-        let kept = process.snapshots.kept.len();
+        let stored = process.snapshots.kept.len();
         let (whose, usage) = ((index, self.servers), &mut checkers.usage[index]);
-        usage.on_snapshot(whose, id.slot, kept, &mut checkers.errors);
-        let is_pinned = kept > KEPT;
+        usage.on_snapshot(whose, id.slot, stored, &mut checkers.errors);
+        let is_pinned = stored > KEPT;
         marks.sometimes(is_pinned, Mark::SnapshotPinned);
         process.inbox.push_back(match machine {
             Some(machine) => Input::SnapshotRestored { id, machine },
@@ -343,9 +343,9 @@ impl Server {
     /// Reads a chunk of a kept snapshot.
     pub fn load_chunk(&self, id: SnapshotId, index: u32) -> Option<Bytes> {
         let (file, contents) = self.process_ref()?.snapshots.kept.get(&id)?;
-        let place = contents.chunk_range(index)?;
-        let from = place.offset as usize;
-        let bytes = &self.disk.read(*file)[from..from + place.bytes];
+        let range = contents.chunk_range(index)?;
+        let from = range.offset as usize;
+        let bytes = &self.disk.read(*file)[from..from + range.bytes];
         let payload = contents.checked_payload(index, bytes);
         let payload = payload.unwrap_or_else(|damage| panic!("it was whole: {damage}"));
         Some(Bytes::copy_from_slice(payload))
@@ -357,8 +357,8 @@ impl Snapshots {
     pub(super) fn is_file_in_use(&self, file: u64) -> bool {
         let building = self.building.as_ref().map(|building| building.file);
         let finishing = self.finishing.as_ref().map(|finishing| finishing.file);
-        let is_kept = self.kept.values().any(|(kept, _)| *kept == file);
-        is_kept || building == Some(file) || finishing == Some(file)
+        let is_stored = self.kept.values().any(|(stored, _)| *stored == file);
+        is_stored || building == Some(file) || finishing == Some(file)
     }
 
     /// Removes the file that is being written.

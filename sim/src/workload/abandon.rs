@@ -9,19 +9,19 @@ use tenure_core::protocol::command::RetryIdentity as Named;
 use tenure_core::protocol::key::Key;
 
 impl Client {
-    /// Disconnects at once, or within `patience`. The client may send the request again then.
+    /// Disconnects at once, or within `timeout`. The client may send the request again then.
     pub(super) fn schedule_disconnect(
         &mut self,
         request: u64,
-        patience: Nanos,
+        timeout: Nanos,
         scene: &mut ClientContext<'_>,
     ) {
         if self.rand.chance(300_000) {
             return self.disconnect(request, scene);
         }
-        let at = scene.now + self.rand.below(patience);
-        let why = WakeReason::HangUp { request };
-        scene.acts.push(ClientAction::Wake { at, why });
+        let at = scene.now + self.rand.below(timeout);
+        let reason = WakeReason::HangUp { request };
+        scene.acts.push(ClientAction::Wake { at, why: reason });
     }
 
     /// Disconnects, unless the request was answered. No answer to it arrives afterwards.

@@ -65,7 +65,7 @@ impl Client {
                 self.finish_operation(attempt.op, scene);
             }
             Reply::Events { page, .. } => self.on_event_page(attempt.op, page, scene),
-            Reply::Position { place, .. } => self.on_position(attempt.op, place.as_ref(), scene),
+            Reply::Position { place: position, .. } => self.on_position(attempt.op, position.as_ref(), scene),
             Reply::DryRun { outcome, slot, .. } => {
                 self.on_dry_run_answered(attempt.op, outcome, (attempt.told, *slot), scene);
             }
@@ -100,13 +100,13 @@ impl Client {
     }
 
     /// Reports a call to the linearizability checker, which does not see the log.
-    fn record_call(&self, key: &Key, op: &Op, told: CallOutcome, scene: &mut ClientContext<'_>) {
+    fn record_call(&self, key: &Key, op: &Op, outcome: CallOutcome, scene: &mut ClientContext<'_>) {
         scene.checkers.calls.on_answer(Call {
             client: self.index,
             key: key.clone(),
             called: op.began,
             returned: Some(scene.now),
-            told,
+            told: outcome,
         });
     }
 
@@ -137,8 +137,8 @@ impl Client {
         checkers
             .history
             .check_metadata_read(slots.1, ZONE, view, &mut checkers.errors);
-        if let Some(card) = &view.card {
-            self.cards.insert(view.key.clone(), card.version);
+        if let Some(metadata) = &view.card {
+            self.cards.insert(view.key.clone(), metadata.version);
         }
         self.remember_last_waiter(view);
         for holder in &view.holders {
@@ -268,12 +268,12 @@ impl Client {
             (Answer::Granted(grant), _) => {
                 let op = &self.backdate_to_first_claim(op, grant);
                 for part in grant.parts.iter() {
-                    let told = CallOutcome::Granted {
+                    let outcome = CallOutcome::Granted {
                         fence: grant.fence,
                         mode: part.mode,
                         kept: grant.life == Lifetime::Static && grant.remaining_ms.is_none(),
                     };
-                    self.record_call(&part.key, op, told, scene);
+                    self.record_call(&part.key, op, outcome, scene);
                 }
             }
             (Answer::Converted { .. }, _) if matches!(op.doing, OpKind::Keep) => {}
@@ -289,15 +289,15 @@ impl Client {
             ) => {
                 let fence = *fence;
                 let already = matches!(answer, Answer::Released { already: true, .. });
-                let told = || CallOutcome::Released { fence, already };
+                let outcome = || CallOutcome::Released { fence, already };
                 let held = self.held.iter().find(|held| held.fence == fence);
                 match held {
                     Some(held) => {
                         for part in held.parts.iter() {
-                            self.record_call(&part.key, op, told(), scene);
+                            self.record_call(&part.key, op, outcome(), scene);
                         }
                     }
-                    None => self.record_call(&proof.key, op, told(), scene),
+                    None => self.record_call(&proof.key, op, outcome(), scene),
                 }
             }
             (
@@ -367,8 +367,8 @@ impl Client {
         let fences: Vec<Fence> = mine.map(|held| held.fence).collect();
         for fence in fences {
             // The client may believe in a revoked grant until its end.
-            let wanted = taken.iter().find(|taken| taken.fence == fence);
-            let ms = wanted.map_or(ttl_ms, |wanted| wanted.remaining_ms.min(ttl_ms));
+            let revoked = taken.iter().find(|taken| taken.fence == fence);
+            let ms = revoked.map_or(ttl_ms, |revoked| revoked.remaining_ms.min(ttl_ms));
             self.extend_validity(fence, (until(ms), slot), scene);
         }
     }
@@ -398,8 +398,8 @@ impl Client {
         self.open_seqs.clear();
         let pause_ms = grace_ms.map_or(ttl_ms / 4, |_| 0);
         let at = scene.now + pause_ms * 1_000_000;
-        let why = WakeReason::KeepAlive;
-        scene.acts.push(ClientAction::Wake { at, why });
+        let reason = WakeReason::KeepAlive;
+        scene.acts.push(ClientAction::Wake { at, why: reason });
     }
 
     fn on_session_closed(&mut self, session: SessionId, scene: &mut ClientContext<'_>) {
@@ -445,8 +445,8 @@ impl Client {
     /// Checks that a wait was cancelled only because the client cancelled it, disconnected or
     /// closed its session.
     fn check_cancellation(&self, op: &Op, errors: &mut Violations) {
-        let is_asked_for = op.cancelling || op.left || !self.is_op_session_open(op);
-        errors.check(is_asked_for, "a client that waits is not cancelled", || {
+        let is_requested = op.cancelling || op.left || !self.is_op_session_open(op);
+        errors.check(is_requested, "a client that waits is not cancelled", || {
             format!("client {} waited, and never hung up", self.index)
         });
     }
@@ -459,11 +459,11 @@ impl Client {
                 OpKind::Renew { fence } | OpKind::Release { fence } | OpKind::Transfer { fence },
                 Refusal::NotHeld,
             ) => {
-                let believes = |held: &super::HeldGrant| {
+                let is_relied_on = |held: &super::HeldGrant| {
                     held.fence == *fence && held.until > local && !held.releasing
                 };
                 errors.check(
-                    !self.held.iter().any(believes)
+                    !self.held.iter().any(is_relied_on)
                         || scene.checkers.beliefs.is_forced(ZONE, *fence),
                     "nothing ends while its holder relies on it",
                     || format!("client {} was told that {fence} is not held", self.index),
@@ -552,8 +552,8 @@ impl Client {
                 self.finish_operation(id, scene);
                 return;
             }
-            Failure::Invalid(what) => {
-                let detail = format!("{:?}: {what}", op.doing);
+            Failure::Invalid(reason) => {
+                let detail = format!("{:?}: {reason}", op.doing);
                 errors.record("a right request is taken", detail);
                 return;
             }

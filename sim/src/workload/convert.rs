@@ -84,7 +84,7 @@ impl Client {
         }
         let to = with_converted_part(&held.parts, &part);
         let proof = &held.proof;
-        let ask = ClientRequest::Convert(Convert {
+        let request = ClientRequest::Convert(Convert {
             parts: to.clone(),
             fence: held.fence,
             session: proof.session,
@@ -94,7 +94,7 @@ impl Client {
         });
         let name = self.next_identity();
         let change = Conversion { held, to };
-        self.start_operation(OpKind::Convert(Box::new(change)), name, ask, scene);
+        self.start_operation(OpKind::Convert(Box::new(change)), name, request, scene);
         true
     }
 
@@ -106,7 +106,7 @@ impl Client {
             _ => None,
         });
         let Some(held) = waiting else { return false };
-        let ask = ClientRequest::Convert(Convert {
+        let request = ClientRequest::Convert(Convert {
             parts: held.parts,
             fence: held.fence,
             session: held.proof.session,
@@ -115,7 +115,7 @@ impl Client {
             wait_ms: 0,
         });
         let name = self.next_identity();
-        self.start_operation(OpKind::Keep, name, ask, scene);
+        self.start_operation(OpKind::Keep, name, request, scene);
         true
     }
 
@@ -128,8 +128,8 @@ impl Client {
             return Some((Mode::Permits { n, capacity }, n < had));
         }
         let had = LADDER.iter().position(|mode| *mode == had)?;
-        let wanted = self.random_other_strength(had);
-        Some((LADDER[wanted], wanted < had))
+        let strength = self.random_other_strength(had);
+        Some((LADDER[strength], strength < had))
     }
 
     /// Mostly a stronger mode: most locks are taken in the strongest one, and the client wants that
@@ -163,8 +163,8 @@ impl Client {
     /// Renews a grant after its conversion.
     pub(super) fn renew_converted(&self, fence: Fence, scene: &mut ClientContext<'_>) {
         if self.is_converting(fence) {
-            let (at, why) = (scene.now + RENEW_AFTER, WakeReason::Renew { fence });
-            scene.acts.push(ClientAction::Wake { at, why });
+            let (at, reason) = (scene.now + RENEW_AFTER, WakeReason::Renew { fence });
+            scene.acts.push(ClientAction::Wake { at, why: reason });
         }
     }
 
@@ -255,8 +255,8 @@ impl Client {
         }
         let until = self.valid_until(scene, held.until);
         let (errors, beliefs) = (&mut scene.checkers.errors, &mut scene.checkers.beliefs);
-        let place = (ZONE, held.fence);
-        beliefs.on_held(scene.now, self.index, (place, parts), until, errors);
+        let grant_id = (ZONE, held.fence);
+        beliefs.on_held(scene.now, self.index, (grant_id, parts), until, errors);
         self.held.push(HeldGrant {
             parts: parts.clone(),
             ..held.clone()

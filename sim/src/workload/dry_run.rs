@@ -22,8 +22,8 @@ const COMMAND_ID: CommandId = CommandId {
 const LISTED: usize = 64;
 
 /// The log operation of a request, for the checkers.
-fn to_log_operation(ask: &ClientRequest) -> Option<Operation> {
-    Some(match ask.clone() {
+fn to_log_operation(request: &ClientRequest) -> Option<Operation> {
+    Some(match request.clone() {
         ClientRequest::Acquire(acquire) => Operation::Acquire(acquire),
         ClientRequest::Release { proof, all } => Operation::Release {
             key: proof.key,
@@ -58,13 +58,13 @@ impl Client {
     pub(super) fn maybe_dry_run(
         &mut self,
         doing: &OpKind,
-        ask: &ClientRequest,
+        request: &ClientRequest,
         scene: &mut ClientContext<'_>,
     ) {
         if scene.draining || matches!(doing, OpKind::Forge) || !self.numbers.is_multiple_of(8) {
             return;
         }
-        let Some(operation) = to_log_operation(ask) else {
+        let Some(operation) = to_log_operation(request) else {
             return;
         };
         let client = self.next_identity();
@@ -77,10 +77,10 @@ impl Client {
             operation,
         };
         scene.checkers.history.on_dry_run_requested(&command);
-        let ask = Box::new(ask.clone());
+        let request = Box::new(request.clone());
         let is_stale = false;
-        let ask = ClientRequest::Explain { ask, is_stale };
-        self.start_operation(OpKind::Explain(Box::new(command)), client, ask, scene);
+        let request = ClientRequest::Explain { ask: request, is_stale };
+        self.start_operation(OpKind::Explain(Box::new(command)), client, request, scene);
     }
 
     /// A dry run was answered.
@@ -112,8 +112,8 @@ impl Client {
             limit,
             ..Listing::default()
         };
-        let ask = ClientRequest::Read(Query::List(listing));
-        self.start_operation(OpKind::Inspect, Named::None, ask, scene);
+        let request = ClientRequest::Read(Query::List(listing));
+        self.start_operation(OpKind::Inspect, Named::None, request, scene);
     }
 
     /// A page of a list was answered. Each of its locks is checked like a single read.

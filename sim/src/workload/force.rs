@@ -31,7 +31,7 @@ impl Client {
             by: format!("client-{}", self.index),
             reason: "for a test".to_owned(),
         };
-        let (doing, ask) = match session.filter(|_| self.taker.chance(KILL_PPM)) {
+        let (doing, request) = match session.filter(|_| self.taker.chance(KILL_PPM)) {
             Some(session) => (OpKind::Kill, ClientRequest::Kill(Kill { session, cause })),
             None => {
                 let force = Force {
@@ -44,7 +44,7 @@ impl Client {
             }
         };
         let name = Named::Key(self.request_id());
-        self.start_operation(doing, name, ask, scene);
+        self.start_operation(doing, name, request, scene);
         true
     }
 

@@ -61,7 +61,7 @@ impl Client {
     fn change_limit(&mut self, scene: &mut ClientContext<'_>) {
         let (name, group, lowest) = self.pick(&LIMITS);
         let name = name.to_owned();
-        let ask = if self.rand.chance(100_000) {
+        let request = if self.rand.chance(100_000) {
             ClientRequest::RemoveLimit { name }
         } else {
             let group = Group::from_text(group).expect("this is a group");
@@ -70,7 +70,7 @@ impl Client {
             ClientRequest::SetLimit { name, group, max }
         };
         let name = Named::Key(self.request_id());
-        self.start_operation(OpKind::Write, name, ask, scene);
+        self.start_operation(OpKind::Write, name, request, scene);
     }
 
     /// Any repository, and a further pair with one of these values.
@@ -109,7 +109,7 @@ impl Client {
         }
         let pairs = self.any_pairs("part", &["front", "back"]);
         let is_delayed = self.rand.chance(150_000);
-        let ask = ClientRequest::Push {
+        let request = ClientRequest::Push {
             channel: channel_key(self.pick(&QUEUES), Some(&pairs)),
             // Each push has its own data, by which the checkers recognize it.
             data: Bytes::from(format!("client-{}/{}", self.index, self.numbers)),
@@ -120,7 +120,7 @@ impl Client {
             retries_last: self.rand.chance(300_000),
         };
         let name = self.next_identity();
-        self.start_operation(OpKind::Write, name, ask, scene);
+        self.start_operation(OpKind::Write, name, request, scene);
     }
 
     /// The request by which a worker ends its attempt at an item.
@@ -180,12 +180,12 @@ impl Client {
 
     fn retry_or_drop(&mut self, of: &Key, item: ItemId, scene: &mut ClientContext<'_>) {
         let queue = channel_key(of.queue(), None);
-        let ask = if self.rand.chance(500_000) {
+        let request = if self.rand.chance(500_000) {
             ClientRequest::RetryItem { queue, item }
         } else {
             ClientRequest::DropItem { queue, item }
         };
         let name = Named::Key(self.request_id());
-        self.start_operation(OpKind::Write, name, ask, scene);
+        self.start_operation(OpKind::Write, name, request, scene);
     }
 }

@@ -34,10 +34,10 @@ impl Client {
         let is_open =
             |held: &&super::HeldGrant| held.entries > 0 && !held.releasing && !held.forgotten;
         let held = self.held.iter().filter(is_open).map(|held| &held.parts);
-        let asked = self.ops.values().filter_map(reentrant_claim);
-        let under_way = asked.clone().count();
+        let claimed = self.ops.values().filter_map(reentrant_claim);
+        let under_way = claimed.clone().count();
         let all: Vec<LockSet> = held
-            .chain(asked.map(|acquire| &acquire.parts))
+            .chain(claimed.map(|acquire| &acquire.parts))
             .cloned()
             .collect();
         let closing = self.session.as_ref().is_none_or(|session| session.closing);
@@ -114,12 +114,12 @@ impl Client {
     /// The operation, dated back to the first claim that may have made the grant. If the grant was
     /// entered before, a claim that is over may have made it at any earlier time.
     pub(super) fn backdate_to_first_claim(&self, op: &Op, grant: &Grant) -> Op {
-        let asked = self.ops.values().filter(|other| {
+        let claims = self.ops.values().filter(|other| {
             let entering = reentrant_claim(other);
             grant.entered > 0
                 && entering.is_some_and(|other| has_common_key(&other.parts, &grant.parts))
         });
-        let began = asked.map(|other| other.began).min();
+        let began = claims.map(|other| other.began).min();
         let began = began.map_or(op.began, |began| began.min(op.began));
         Op {
             began: if grant.entered > 1 { 0 } else { began },

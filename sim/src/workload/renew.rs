@@ -22,11 +22,11 @@ impl Client {
         let other = self.choose_new_ttl(fence, ttl_ms, scene);
         // Each attempt has its own number (rule 15).
         let name = self.next_identity();
-        let ask = ClientRequest::Renew {
+        let request = ClientRequest::Renew {
             proof,
             ttl_ms: other,
         };
-        self.start_operation(OpKind::Renew { fence }, name, ask, scene);
+        self.start_operation(OpKind::Renew { fence }, name, request, scene);
         let ttl_ms = other.unwrap_or(ttl_ms);
         scene.acts.push(ClientAction::Wake {
             at: scene.now + ttl_ms * 1_000_000 / 3,

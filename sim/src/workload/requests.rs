@@ -154,8 +154,8 @@ impl Client {
             change: Change::Policy(policy),
         };
         let name = Named::Key(self.request_id());
-        let ask = ClientRequest::Admin(Admin::Configure(configure));
-        self.start_operation(OpKind::Configure, name, ask, scene);
+        let request = ClientRequest::Admin(Admin::Configure(configure));
+        self.start_operation(OpKind::Configure, name, request, scene);
     }
 
     pub(super) fn any_key(&mut self) -> Key {
@@ -276,8 +276,8 @@ impl Client {
         choose: fn(&mut Self) -> Option<LockSet>,
         scene: &mut ClientContext<'_>,
     ) {
-        let wants = |op: &Op| matches!(op.doing, OpKind::Acquire(_));
-        if self.is_closing() || self.ops.values().filter(|op| wants(op)).count() >= CLAIMS_MAX {
+        let is_claim = |op: &Op| matches!(op.doing, OpKind::Acquire(_));
+        if self.is_closing() || self.ops.values().filter(|op| is_claim(op)).count() >= CLAIMS_MAX {
             return;
         }
         let Some(parts) = choose(self) else {
@@ -449,13 +449,13 @@ impl Client {
         };
         scene.marks.hit(Mark::Forged);
         let name = Named::Key(self.request_id());
-        let ask = if self.rand.chance(500_000) {
+        let request = if self.rand.chance(500_000) {
             ClientRequest::release(proof)
         } else {
             let ttl_ms = None;
             ClientRequest::Renew { proof, ttl_ms }
         };
-        self.start_operation(OpKind::Forge, name, ask, scene);
+        self.start_operation(OpKind::Forge, name, request, scene);
     }
 
     /// Releases a lock. The client stops believing in it as soon as it sends the release. It leaves
@@ -504,27 +504,27 @@ impl Client {
             calls.on_release(self.index, &part.key, scene.now, fence);
         }
         let name = self.next_identity();
-        let (doing, ask) = match proof.key.kind() {
+        let (doing, request) = match proof.key.kind() {
             KeyKind::Channel => (
                 OpKind::Release { fence },
                 self.report_request(proof, draining),
             ),
             _ => self.release_or_transfer((fence, &parts), proof, all),
         };
-        self.start_operation(doing, name, ask, scene);
+        self.start_operation(doing, name, request, scene);
     }
 
     pub(super) fn start_operation(
         &mut self,
         doing: OpKind,
         client: Named,
-        ask: ClientRequest,
+        call: ClientRequest,
         scene: &mut ClientContext<'_>,
     ) {
-        self.maybe_dry_run(&doing, &ask, scene);
+        self.maybe_dry_run(&doing, &call, scene);
         let id = self.next_number();
         let first_sent = self.local_time(scene.now);
-        let principal = match &ask {
+        let principal = match &call {
             ClientRequest::Admin(_) => Principal::Local,
             _ => self.principal,
         };
@@ -537,7 +537,7 @@ impl Client {
             from: None,
             claimant: None,
             timing: RequestTiming::default(),
-            ask,
+            ask: call,
         };
         let op = Op {
             doing,
@@ -566,7 +566,7 @@ impl Client {
             conn: self.conn(),
             request,
         };
-        let (server, patience) = (self.home, self.rand.exponential(self.knobs.patience));
+        let (server, timeout) = (self.home, self.rand.exponential(self.knobs.patience));
         let Some(timing) = self.ops.get(&id).map(|op| self.attempt_timing(op)) else {
             return;
         };
@@ -575,7 +575,7 @@ impl Client {
         };
         op.sent += 1;
         let waits = op.ticket.is_some();
-        let pause = self.knobs.patience / 2 + patience * if waits { 4 } else { 1 };
+        let pause = self.knobs.patience / 2 + timeout * if waits { 4 } else { 1 };
         // Retries are spread, because a small queue would refuse the same ones each time.
         let most = TIMEOUT_MAX - self.rand.range(0, TIMEOUT_MAX / 2);
         let pause = pause.min(most);
@@ -590,13 +590,13 @@ impl Client {
             at: scene.now + pause,
             why: WakeReason::Retry { op: id, attempts },
         });
-        let told = scene.checkers.history.reads.answered;
+        let min_slot = scene.checkers.history.reads.answered;
         self.attempts.insert(
             request,
             Attempt {
                 op: id,
                 server,
-                told,
+                told: min_slot,
             },
         );
         if self.rand.chance(self.knobs.hang_up_ppm) {
@@ -621,8 +621,8 @@ impl Client {
             scene.marks.hit(Mark::ClientRetry);
             self.send_attempt(id, scene);
             let attempts = self.attempts.values().filter(|attempt| attempt.op == id);
-            let asked: BTreeSet<usize> = attempts.map(|attempt| attempt.server).collect();
-            let is_everywhere = scene.servers > 1 && asked.len() == scene.servers;
+            let tried: BTreeSet<usize> = attempts.map(|attempt| attempt.server).collect();
+            let is_everywhere = scene.servers > 1 && tried.len() == scene.servers;
             scene.marks.sometimes(is_everywhere, Mark::AskedEverywhere);
             return;
         }

@@ -21,8 +21,8 @@ impl Client {
         if self.looks / 3 % 4 == 3
             && let Some((_, ticket)) = self.waiting.last()
         {
-            let ask = ClientRequest::Read(Query::Position { ticket: *ticket });
-            return self.start_operation(OpKind::Place, Named::None, ask, scene);
+            let request = ClientRequest::Read(Query::Position { ticket: *ticket });
+            return self.start_operation(OpKind::Place, Named::None, request, scene);
         }
         let of = if self.looks.is_multiple_of(2) {
             let (prefix, selector) = (Bytes::new(), None);
@@ -32,7 +32,7 @@ impl Client {
         };
         let (after, limit) = (Some(self.heard), EVENTS);
         let query = EventQuery { of, after, limit };
-        let ask = match self.looks / 3 % 4 {
+        let request = match self.looks / 3 % 4 {
             0 => ClientRequest::Read(Query::Events(query.clone())),
             1 => ClientRequest::Stale(Query::Events(query.clone())),
             _ => ClientRequest::Watch(Watch {
@@ -40,25 +40,25 @@ impl Client {
                 wait_ms: WAIT_MS,
             }),
         };
-        self.start_operation(OpKind::Watch(query), Named::None, ask, scene);
+        self.start_operation(OpKind::Watch(query), Named::None, request, scene);
     }
 
     /// A server told the position of a waiting claim.
     pub(super) fn on_position(
         &mut self,
         op: u64,
-        place: Option<&PositionView>,
+        position: Option<&PositionView>,
         scene: &mut ClientContext<'_>,
     ) {
         scene
             .marks
-            .sometimes(place.is_some(), Mark::ToldWhereItStands);
-        if let Some(place) = place {
-            let ahead = u64::try_from(place.ahead.len()).unwrap_or(u64::MAX);
+            .sometimes(position.is_some(), Mark::ToldWhereItStands);
+        if let Some(position) = position {
+            let ahead = u64::try_from(position.ahead.len()).unwrap_or(u64::MAX);
             scene.checkers.errors.check(
-                ahead < place.position.max(1),
+                ahead < position.position.max(1),
                 "a blocker is ahead in the queue",
-                || format!("{place:?}"),
+                || format!("{position:?}"),
             );
         }
         self.finish_operation(op, scene);
@@ -77,10 +77,10 @@ impl Client {
         let OpKind::Watch(query) = op.doing else {
             return;
         };
-        let told = !page.transitions.is_empty();
-        scene.marks.sometimes(told, Mark::ToldWhatHappened);
+        let has_events = !page.transitions.is_empty();
+        scene.marks.sometimes(has_events, Mark::ToldWhatHappened);
         scene.marks.sometimes(page.is_cut, Mark::HistoryCut);
-        let is_over = !told && matches!(op.request.ask, ClientRequest::Watch(_));
+        let is_over = !has_events && matches!(op.request.ask, ClientRequest::Watch(_));
         scene.marks.sometimes(is_over, Mark::NothingHappened);
         let checkers = &mut *scene.checkers;
         checkers

@@ -62,10 +62,10 @@ impl World {
                 let at = (self.now + travel).max(self.holds.delayed_until(server) + 1);
                 self.queue.push(at, Event::Closed { server, conn });
             }
-            ClientAction::Wake { at, why } => {
+            ClientAction::Wake { at, why: reason } => {
                 let life = self.clients[client].crash_count();
                 self.queue
-                    .push(at.max(self.now + 1), Event::Client { client, life, why });
+                    .push(at.max(self.now + 1), Event::Client { client, life, why: reason });
             }
             ClientAction::Write { key, fence } => {
                 let late = self.wire.chance(200_000);
@@ -90,15 +90,15 @@ impl World {
         sent: Nanos,
     ) {
         if let Some(process) = self.servers[server].process_ref() {
-            let place = (node_id(server), process.boot);
+            let receiver = (node_id(server), process.boot);
             let is_abandoned = self.now > sent + SECOND && !self.asked.contains_key(&tag);
             self.marks.sometimes(is_abandoned, Mark::AbandonedArrives);
             self.checkers.open_requests.on_request(process, tag);
             let history = &mut self.checkers.history;
-            history.callers.on_request(place, tag, &request);
+            history.callers.on_request(receiver, tag, &request);
             let has_waited_here = request.timing.arrived.is_some();
             let times = (sent, if has_waited_here { sent } else { self.now });
-            history.deadlines.on_request(place, &request, times);
+            history.deadlines.on_request(receiver, &request, times);
             if !has_waited_here {
                 request.timing.arrived = Some(self.servers[server].clock.read(self.now));
             }

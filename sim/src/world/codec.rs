@@ -61,23 +61,23 @@ impl World {
     /// Damages a frame, or sends one that does not belong to this connection. The receiver must
     /// refuse both.
     fn check_bad_frame_refused(&mut self, hello: &Hello, bytes: &Bytes, message: &Message) {
-        let (spoiled, what) = if self.wire.chance(500_000) {
+        let (spoiled, fault) = if self.wire.chance(500_000) {
             (self.corrupt_bytes(bytes), Mark::Garbage)
         } else {
             let header = self.foreign_header(hello.header());
             let foreign = encode_message(&header, message).to_bytes();
             (foreign.to_vec(), Mark::ForeignFrame)
         };
-        self.marks.hit(what);
+        self.marks.hit(fault);
         // An incomplete frame only waits for more bytes, which do not come.
-        let believed = match decode_frame(&spoiled) {
+        let is_accepted = match decode_frame(&spoiled) {
             Ok(Some(frame)) => hello.check_header(&frame.header).is_ok(),
             Ok(None) | Err(_) => false,
         };
         self.checkers
             .errors
-            .check(!believed, "a spoiled frame is refused", || {
-                format!("{what:?} of {message:?}")
+            .check(!is_accepted, "a spoiled frame is refused", || {
+                format!("{fault:?} of {message:?}")
             });
     }
 
@@ -85,12 +85,12 @@ impl World {
     /// length, or random bytes.
     fn corrupt_bytes(&mut self, bytes: &[u8]) -> Vec<u8> {
         let mut spoiled = bytes.to_vec();
-        let place = self.wire.index(spoiled.len());
+        let offset = self.wire.index(spoiled.len());
         match self.wire.below(5) {
-            0 => spoiled[place] ^= 1 << self.wire.below(8),
-            1 => spoiled.truncate(place),
+            0 => spoiled[offset] ^= 1 << self.wire.below(8),
+            1 => spoiled.truncate(offset),
             2 => {
-                spoiled.truncate(place);
+                spoiled.truncate(offset);
                 spoiled.extend_from_slice(bytes);
             }
             3 => {

@@ -233,11 +233,11 @@ impl World {
                 self.marks.sometimes(voters == 1, Mark::ShrunkToOne);
                 self.marks.sometimes(voters >= 5, Mark::GrownToFive);
             }
-            OperatorEvent::HandingOver { to, why } => {
+            OperatorEvent::HandingOver { to, why: reason } => {
                 self.marks.hit(Mark::HandingOver);
                 self.marks
-                    .sometimes(*why == TransferReason::Drains, Mark::HandsOverDrained);
-                if *why == TransferReason::Location {
+                    .sometimes(*reason == TransferReason::Drains, Mark::HandsOverDrained);
+                if *reason == TransferReason::Location {
                     self.marks.hit(Mark::Relocated);
                     self.check_location(index, *to);
                 }
@@ -315,8 +315,8 @@ impl World {
         {
             let shared = process.node.view().machine.shared_config();
             let giver = (index, server.start, shared.version().change);
-            let Checkers { places, errors, .. } = &mut self.checkers;
-            places.on_relocated(giver, to, errors);
+            let Checkers { places: placement, errors, .. } = &mut self.checkers;
+            placement.on_relocated(giver, to, errors);
         }
     }
 

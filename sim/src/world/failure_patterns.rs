@@ -203,13 +203,13 @@ impl World {
                 self.keep_links(|a, b| (a == hub || b == hub) && a != leader && b != leader);
             }
             FailurePattern::Chain => {
-                let place = |server| order.iter().position(|at| *at == server).unwrap_or(0);
-                self.keep_links(|a, b| place(a).abs_diff(place(b)) == 1);
+                let position = |server| order.iter().position(|at| *at == server).unwrap_or(0);
+                self.keep_links(|a, b| position(a).abs_diff(position(b)) == 1);
             }
             FailurePattern::Howard => {
-                let place = |server| order.iter().position(|at| *at == server).unwrap_or(0);
+                let position = |server| order.iter().position(|at| *at == server).unwrap_or(0);
                 self.keep_links(|a, b| {
-                    let (low, high) = (place(a).min(place(b)), place(a).max(place(b)));
+                    let (low, high) = (position(a).min(position(b)), position(a).max(position(b)));
                     high < 3 || (low, high) == (1, 3) || (low, high) == (2, 4)
                 });
             }
@@ -276,9 +276,9 @@ impl World {
                 },
             ),
             FailurePattern::Asked => {
-                let asked = self.graphs.rand.index(servers);
+                let target = self.graphs.rand.index(servers);
                 let to = self.graphs.rand.chance(500_000).then(|| node_id(other));
-                self.push_input_if_running(asked, Input::HandOver { to });
+                self.push_input_if_running(target, Input::HandOver { to });
             }
             FailurePattern::Killed => {
                 self.crash(leader, Mark::Crash);
@@ -310,16 +310,16 @@ impl World {
     fn start_failing_election(&mut self, graph: FailurePattern, leader: usize, candidate: usize) {
         self.graphs.subject = candidate;
         let servers = self.servers.len();
-        let asks_one = servers > 3 && self.graphs.rand.chance(500_000);
+        let reaches_one = servers > 3 && self.graphs.rand.chance(500_000);
         let others: Vec<usize> = (0..servers)
             .filter(|peer| ![leader, candidate].contains(peer))
             .collect();
-        let asked = asks_one.then(|| others[self.graphs.rand.index(others.len())]);
-        for peer in (0..servers).filter(|peer| Some(*peer) != asked) {
+        let reached = reaches_one.then(|| others[self.graphs.rand.index(others.len())]);
+        for peer in (0..servers).filter(|peer| Some(*peer) != reached) {
             self.net
                 .set_loss(candidate, peer, Some(LostMessageKind::Prepares));
         }
-        for peer in asked.into_iter().chain([candidate]) {
+        for peer in reached.into_iter().chain([candidate]) {
             self.net
                 .set_loss(leader, peer, Some(LostMessageKind::Accepts));
         }
@@ -364,9 +364,9 @@ impl World {
 
     fn swizzle_links(&mut self, order: &[usize]) {
         let half = FailurePattern::Swizzle.recovery_bound() / 4;
-        for (place, server) in order.iter().enumerate() {
+        for (position, server) in order.iter().enumerate() {
             let until = self.now + half + self.graphs.rand.below(half);
-            let until = until + place as u64 * MS;
+            let until = until + position as u64 * MS;
             for peer in 0..self.servers.len() {
                 self.net.clog((peer, *server), self.now, until);
             }

@@ -18,12 +18,12 @@ impl World {
     /// Whether two processes have admitted each other. If they have not met yet, they do the
     /// handshake.
     pub(super) fn ensure_handshake(&mut self, from: usize, to: usize) -> bool {
-        let has_met = |world: &Self, index: usize, peer: usize| {
+        let has_admitted = |world: &Self, index: usize, peer: usize| {
             let process = world.servers[index].process_ref();
             process
                 .is_some_and(|process| process.guests.is_admitted(peer, world.servers[peer].start))
         };
-        if has_met(self, from, to) && has_met(self, to, from) {
+        if has_admitted(self, from, to) && has_admitted(self, to, from) {
             return true;
         }
         for (guest, host) in [(from, to), (to, from)] {
@@ -94,8 +94,8 @@ impl World {
         errors.check(is_right, "a healthy member is let in", || {
             format!("server {}: {refusal}", host + 1)
         });
-        let is_heard = self.net.is_open(guest, host) && self.net.is_open(host, guest);
-        let Some(process) = self.servers[guest].process().filter(|_| is_heard) else {
+        let is_connected = self.net.is_open(guest, host) && self.net.is_open(host, guest);
+        let Some(process) = self.servers[guest].process().filter(|_| is_connected) else {
             return;
         };
         if !process.guests.record_final_refusal(node_id(host)) {
@@ -188,8 +188,8 @@ impl World {
             return; // the server joined later: its number votes, so it may not join again
         };
         for peer in (0..self.servers.len()).filter(|peer| *peer != index) {
-            let is_heard = self.net.is_open(index, peer) && self.net.is_open(peer, index);
-            let Some(process) = self.servers[peer].process_ref().filter(|_| is_heard) else {
+            let is_connected = self.net.is_open(index, peer) && self.net.is_open(peer, index);
+            let Some(process) = self.servers[peer].process_ref().filter(|_| is_connected) else {
                 continue;
             };
             let answer = process

@@ -29,12 +29,12 @@ impl World {
 
     fn check_requests_answered(&mut self) {
         for client in &self.clients {
-            if let Some((what, began)) = client.oldest_pending() {
+            if let Some((request, began)) = client.oldest_pending() {
                 let age = self.now.saturating_sub(began);
                 self.checkers.errors.check(
                     age < REQUEST_TIMEOUT,
                     "a whole majority answers",
-                    || format!("{what} waits for {} ms", age / 1_000_000),
+                    || format!("{request} waits for {} ms", age / 1_000_000),
                 );
             }
         }
@@ -56,9 +56,9 @@ impl World {
         match linearizability::check(&self.checkers.calls.take_all()) {
             Verdict::Linearizable => self.marks.hit(Mark::Linearizable),
             Verdict::Unknown => {}
-            Verdict::Not(why) => {
+            Verdict::Not(reason) => {
                 let errors = &mut self.checkers.errors;
-                errors.record("what clients were told can be put in one order", why);
+                errors.record("what clients were told can be put in one order", reason);
             }
         }
     }
@@ -93,7 +93,7 @@ impl World {
     /// Checks that removed servers have stopped, if enough members could tell them.
     fn check_removed_stopped(&mut self) {
         let shared = self.checkers.history.shared_config();
-        let tells = |node| {
+        let can_refuse = |node| {
             let index = index_of(node);
             let is_up = self.servers[index].process_ref().is_some();
             shared.member(node).is_some() && is_up && self.servers[index].is_intact()
@@ -101,7 +101,7 @@ impl World {
         let stays = |index: &usize| {
             let server = &self.servers[*index];
             let process = server.process_ref().filter(|_| server.is_intact());
-            process.is_some_and(|process| process.guests.would_be_locked_out(tells))
+            process.is_some_and(|process| process.guests.would_be_locked_out(can_refuse))
         };
         let mut outsiders = self.outsiders.iter();
         let stays: Vec<usize> = outsiders.clone().copied().filter(stays).collect();

@@ -51,8 +51,8 @@ impl World {
             && self.plan.bad_clock.is_none()
         {
             self.marks.hit(Mark::TwoOperators);
-            let asked = self.server_for_operator(&shared);
-            self.request_change(asked, &shared, other);
+            let target = self.server_for_operator(&shared);
+            self.request_change(target, &shared, other);
         }
     }
 
@@ -75,8 +75,8 @@ impl World {
     /// voter, is down or disconnected.
     pub(super) fn mark_absence(&mut self, index: usize) {
         let shared = self.checkers.history.shared_config();
-        let led = !shared.has_no_planned_change() && self.servers[index].is_leader();
-        self.marks.sometimes(led, Mark::LostInChange);
+        let is_leader = !shared.has_no_planned_change() && self.servers[index].is_leader();
+        self.marks.sometimes(is_leader, Mark::LostInChange);
         let member = shared.member(node_id(index));
         let learns = member.is_some_and(|member| {
             let is_to_vote = matches!(member.next, Some(PlannedRole::Become(_)));
@@ -90,7 +90,7 @@ impl World {
         let any: NodeId = members[self.nemesis.index(members.len())].node;
         let voters = if trouble == Fault::ChangeRole { 5 } else { 7 };
         let role = match self.nemesis.below(10) {
-            drawn if drawn < voters => Role::Voter,
+            roll if roll < voters => Role::Voter,
             0..8 => Role::QuorumOnly,
             _ => Role::Observer,
         };
@@ -146,13 +146,13 @@ impl World {
         shared: &SharedConfig,
         fresh: Option<Member>,
     ) -> Option<Change> {
-        let asks = |member: &&Member| matches!(member.next, Some(PlannedRole::Ask(_)));
-        if let Some(asked) = shared.members().iter().find(asks) {
-            return Some(Change::Approve { node: asked.node });
+        let is_requesting = |member: &&Member| matches!(member.next, Some(PlannedRole::Ask(_)));
+        if let Some(applicant) = shared.members().iter().find(is_requesting) {
+            return Some(Change::Approve { node: applicant.node });
         }
         let wrong = self.nemesis.chance(200_000).then_some([0; 32]);
-        let given = shared.invites().first().map(|invite| invite.secret_hash);
-        if let Some(secret_hash) = given {
+        let invite_hash = shared.invites().first().map(|invite| invite.secret_hash);
+        if let Some(secret_hash) = invite_hash {
             let secret_hash = wrong.unwrap_or(secret_hash);
             let join = |member| Change::Join {
                 secret_hash,

@@ -128,10 +128,10 @@ impl World {
     }
 
     /// An operator asks a server for another leader.
-    fn request_leader_transfer(&mut self, asked: usize) {
+    fn request_leader_transfer(&mut self, server: usize) {
         let is_named = self.nemesis.chance(500_000);
         let to = is_named.then(|| node_id(self.any_server()));
-        self.push_input_if_running(asked, Input::HandOver { to });
+        self.push_input_if_running(server, Input::HandOver { to });
     }
 
     /// Causes a fault of links, of one server or of any.
@@ -287,11 +287,11 @@ impl World {
 
     /// Plans the next crash of a server that is in a restart loop.
     pub(super) fn continue_crash_loop(&mut self, index: usize) {
-        let draw = self.nemesis.below(40);
+        let effects = self.nemesis.below(40);
         let server = &mut self.servers[index];
         if server.loops > 0 && self.phase == Phase::Safety {
             server.loops -= 1;
-            server.crash_in = Some(draw);
+            server.crash_in = Some(effects);
             self.marks.hit(Mark::RestartLoop);
         }
     }

@@ -234,8 +234,8 @@ impl Checkers {
     /// everything up to the stop-sign is durable there (rule 29).
     fn observe_epoch(&mut self, index: usize, next: &Membership) {
         let has_all = self.promises[index].has_all_chosen(next.base(), &self.votes);
-        let law = "an epoch begins when its past is durable";
-        self.errors.check(has_all, law, || {
+        let property = "an epoch begins when its past is durable";
+        self.errors.check(has_all, property, || {
             format!("server {}, of slot {}", index + 1, next.base())
         });
     }

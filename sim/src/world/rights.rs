@@ -40,8 +40,8 @@ impl World {
         }
         let shared = self.checkers.history.shared_config().clone();
         if let Some(change) = self.next_rights_change(shared.rights()) {
-            let asked = self.server_for_operator(&shared);
-            self.request_change(asked, &shared, change);
+            let server = self.server_for_operator(&shared);
+            self.request_change(server, &shared, change);
         }
     }
 

@@ -100,7 +100,7 @@ impl World {
     /// finish.
     fn check_snapshot_offer(&mut self, to: usize, source: (usize, Boot), id: SnapshotId) {
         let now = self.now;
-        let has_room = self.servers[source.0]
+        let has_space = self.servers[source.0]
             .process_ref()
             .is_some_and(|process| !process.snapshots.was_pruned);
         let Some(process) = self.servers[to].process() else {
@@ -115,7 +115,7 @@ impl World {
         let Some(last) = process.fetched.take_if(is_cut) else {
             return;
         };
-        process.taken_away += u32::from(has_room);
+        process.taken_away += u32::from(has_space);
         let errors = &mut self.checkers.errors;
         let stays = process.taken_away <= TAKEN_AWAY_MAX;
         errors.check(

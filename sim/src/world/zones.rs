@@ -40,9 +40,9 @@ impl World {
 
     fn request_zone_access(&mut self, access: Access) {
         let shared = self.checkers.history.shared_config().clone();
-        let asked = self.server_for_operator(&shared);
+        let server = self.server_for_operator(&shared);
         let name = "default".to_owned();
-        self.request_change(asked, &shared, Change::Access { name, access });
+        self.request_change(server, &shared, Change::Access { name, access });
     }
 
     /// Checks at the end that the zone is open again.

@@ -132,11 +132,11 @@ impl User {
     pub(crate) fn valid_grants(&self, key: &Key, now: u64) -> Vec<(Fence, u64)> {
         let now = self.clock.read(now);
         let held = self.held.iter().filter(|(_, proof)| proof.key == *key);
-        let belief = |(fence, _): (&Fence, _)| {
+        let validity = |(fence, _): (&Fence, _)| {
             let until = self.client.valid_until(*fence)?.unwrap_or(HostTime::MAX);
             (now < until).then(|| (*fence, self.clock.true_time(until)))
         };
-        held.filter_map(belief).collect()
+        held.filter_map(validity).collect()
     }
 
     /// Whether both tasks claim the same lock.
@@ -163,7 +163,7 @@ impl User {
         let task = rand.index(TASKS);
         if let Some(proof) = self.held.values().nth(task).cloned() {
             let fence = proof.fence;
-            let want = match rand.below(4) {
+            let call = match rand.below(4) {
                 0 => {
                     self.held.remove(&fence);
                     ClientCall::Release { fence }
@@ -174,7 +174,7 @@ impl User {
                 }
                 _ => return None,
             };
-            return Some(self.call(want));
+            return Some(self.call(call));
         }
         if task < self.held.len() + self.claims.len() {
             return (rand.below(20) == 0).then(|| self.abandon(rand))?;
@@ -182,10 +182,10 @@ impl User {
         Some(self.claim(rand))
     }
 
-    fn call(&mut self, want: ClientCall) -> Input {
+    fn call(&mut self, client_call: ClientCall) -> Input {
         self.calls += 1;
         let call = CallId(self.calls);
-        Input::Call { call, want }
+        Input::Call { call, want: client_call }
     }
 
     fn claim(&mut self, rand: &mut Rand) -> Input {

@@ -37,8 +37,8 @@ impl Shared {
 
     /// Returns at the moment when the next such lock is acknowledged.
     pub(crate) async fn await_static_grant(&self) {
-        let mut kept = self.kept.subscribe();
-        kept.changed().await.expect("it is kept here");
+        let mut grants = self.kept.subscribe();
+        grants.changed().await.expect("it is kept here");
     }
 
     pub(crate) fn recorder(&self) -> MutexGuard<'_, Recorder> {

@@ -168,8 +168,8 @@ async fn serve(me: NodeId, statuses: Statuses) {
         for_peers,
         sender.clone(),
     );
-    let places = ConnectionLimit::for_one_protocol(CLIENTS_MAX);
-    let clients = native::serve(for_clients, published.clone(), sender.clone(), places);
+    let limit = ConnectionLimit::for_one_protocol(CLIENTS_MAX);
+    let clients = native::serve(for_clients, published.clone(), sender.clone(), limit);
     drop(spawn(clients));
     let served = HttpServerConfig {
         config: published,

@@ -66,14 +66,14 @@ async fn sleep_randomly() {
     clock::sleep(Duration::from_millis(ms)).await;
 }
 
-/// Causes faults for the time `lasting`. Each one is repaired before the next.
+/// Causes faults for the time `duration`. Each one is repaired before the next.
 pub(crate) async fn inject_faults(
     cluster: &Cluster,
     clients: &[NodeHandle],
     shared: &Shared,
-    lasting: Duration,
+    duration: Duration,
 ) -> FaultCounts {
-    let end = clock::now().plus(lasting);
+    let end = clock::now().plus(duration);
     let mut faults = FaultCounts::default();
     while clock::now() < end {
         sleep_randomly().await;

@@ -74,9 +74,9 @@ async fn scenario(disk: DiskKind) -> Outcome {
     };
     let ended = clock::timeout(RECOVERY, all).await;
     ended.expect("every client comes to its end");
-    let judged = machines[0].spawn(check_final_state(shared.clone()));
-    let judged = clock::timeout(RECOVERY, judged).await;
-    judged.expect("everything is well in time").expect("it is");
+    let checked = machines[0].spawn(check_final_state(shared.clone()));
+    let checked = clock::timeout(RECOVERY, checked).await;
+    checked.expect("everything is well in time").expect("it is");
 
     let witness = shared.recorder();
     Outcome {
@@ -103,8 +103,8 @@ fn client_machine(number: u8) -> NodeHandle {
 async fn check_final_state(shared: Shared) {
     let client =
         Client::connect(Options::new(endpoints()).dialer(dialer())).expect("its options are right");
-    let kept = shared.recorder().kept.clone();
-    for (name, fence) in kept {
+    let grants = shared.recorder().kept.clone();
+    for (name, fence) in grants {
         let key = Key::from_path(&name).expect("it is a path");
         let seen = client.inspect(key).await.expect("it is answered");
         let fences: Vec<_> = seen.value.holders.iter().map(|held| held.fence).collect();
@@ -124,14 +124,14 @@ async fn check_final_state(shared: Shared) {
         );
     }
     loop {
-        let mut said = Vec::new();
+        let mut digests = Vec::new();
         for end in &ends {
             let servers = end.servers().await.expect("every server answers");
-            said.push((servers.applied, servers.digest));
+            digests.push((servers.applied, servers.digest));
         }
-        if said.windows(2).all(|pair| pair[0].0 == pair[1].0) {
-            let same = said.windows(2).all(|pair| pair[0] == pair[1]);
-            assert!(same, "one log, and several states: {said:?}");
+        if digests.windows(2).all(|pair| pair[0].0 == pair[1].0) {
+            let same = digests.windows(2).all(|pair| pair[0] == pair[1]);
+            assert!(same, "one log, and several states: {digests:?}");
             return;
         }
         clock::sleep(Duration::from_millis(100)).await;

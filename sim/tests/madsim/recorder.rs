@@ -66,8 +66,8 @@ impl Recorder {
         until: HostTime,
     ) {
         self.update_trace(now, key, client, until.as_nanos());
-        if let Some(belief) = self.held.get_mut(&(key.to_owned(), client)) {
-            belief.until = until;
+        if let Some(validity) = self.held.get_mut(&(key.to_owned(), client)) {
+            validity.until = until;
         }
         self.check(now, key);
     }
@@ -88,16 +88,16 @@ impl Recorder {
     /// Checks that no two clients believe in grants that exclude each other.
     fn check(&self, now: HostTime, key: &str) {
         let of_key = self.held.iter().filter(|((held, _), _)| held == key);
-        let live: Vec<_> = of_key.filter(|(_, belief)| belief.until > now).collect();
-        let exclusive = live.iter().any(|(_, belief)| !belief.shared);
+        let live: Vec<_> = of_key.filter(|(_, validity)| validity.until > now).collect();
+        let exclusive = live.iter().any(|(_, validity)| !validity.shared);
         assert!(
             !exclusive || live.len() == 1,
             "{key} is held by several at {now:?}: {live:?}"
         );
     }
 
-    fn update_trace(&mut self, now: HostTime, key: &str, client: u64, what: u64) {
-        for number in [now.as_nanos(), client, what] {
+    fn update_trace(&mut self, now: HostTime, key: &str, client: u64, event: u64) {
+        for number in [now.as_nanos(), client, event] {
             self.trace = hash64_seeded(self.trace, &number.to_le_bytes());
         }
         self.trace = hash64_seeded(self.trace, key.as_bytes());

@@ -116,7 +116,7 @@ impl NativeClient {
     }
 
     fn send(&mut self) {
-        let ask = match self.proof.clone() {
+        let request = match self.proof.clone() {
             Some(proof) => ClientRequest::release(proof),
             None => acquire(&self.lock, Mode::Exclusive, Lifetime::Session, WAIT, ""),
         };
@@ -128,7 +128,7 @@ impl NativeClient {
         };
         let id = RequestId::new(self.seq.into());
         self.connection
-            .send_request(id, &client, &ask)
+            .send_request(id, &client, &request)
             .expect("it is open");
     }
 

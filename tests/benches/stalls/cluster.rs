@@ -64,9 +64,9 @@ impl Cluster {
     }
 
     /// Waits until the status of each server has fulfilled a condition.
-    pub(super) fn wait_until(&self, what: &str, is_so: impl Fn(&Value) -> bool) {
+    pub(super) fn wait_until(&self, label: &str, is_so: impl Fn(&Value) -> bool) {
         for server in &self.servers {
-            poll(what, || is_so(&server.status()).then_some(()));
+            poll(label, || is_so(&server.status()).then_some(()));
         }
     }
 }
@@ -122,13 +122,13 @@ pub(super) fn count(status: &Value, name: &str) -> u64 {
     status[name].as_u64().expect("the server tells its status")
 }
 
-fn poll<T>(what: &str, find: impl Fn() -> Option<T>) -> T {
+fn poll<T>(label: &str, find: impl Fn() -> Option<T>) -> T {
     let until = Instant::now() + TIMEOUT;
     loop {
         if let Some(found) = find() {
             return found;
         }
-        assert!(Instant::now() < until, "waited in vain for {what}");
+        assert!(Instant::now() < until, "waited in vain for {label}");
         thread::sleep(POLL_PAUSE);
     }
 }

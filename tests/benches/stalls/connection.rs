@@ -37,11 +37,11 @@ impl Connection {
     }
 
     /// Repeats a request until the server serves it. Returns the final answer.
-    pub(super) fn call(&mut self, ask: &ClientRequest) -> ServerMessage {
+    pub(super) fn call(&mut self, request: &ClientRequest) -> ServerMessage {
         let until = Instant::now() + TIMEOUT;
         loop {
             let id = self.next_id();
-            let answered = self.native.request(id, &RetryIdentity::None, ask, TIMEOUT);
+            let answered = self.native.request(id, &RetryIdentity::None, request, TIMEOUT);
             let message = answered.expect("it answers").message;
             if is_served(&message) {
                 return message;
@@ -65,10 +65,10 @@ impl Connection {
             if open.is_empty() {
                 return last;
             }
-            let heard = self.native.receive(until).expect("it serves requests");
-            match open.remove(&heard.id) {
-                Some(request) if !is_served(&heard.message) => open.extend(self.send([request])),
-                Some(_) => (last, until) = (Some(heard.message), Instant::now() + TIMEOUT),
+            let received = self.native.receive(until).expect("it serves requests");
+            match open.remove(&received.id) {
+                Some(request) if !is_served(&received.message) => open.extend(self.send([request])),
+                Some(_) => (last, until) = (Some(received.message), Instant::now() + TIMEOUT),
                 None => {} // the end of a wait
             }
         }
@@ -78,14 +78,14 @@ impl Connection {
     /// how many the server has served.
     pub(super) fn burst(
         mut self,
-        asks: impl Iterator<Item = ClientRequest>,
+        requests: impl Iterator<Item = ClientRequest>,
         until: Instant,
     ) -> u32 {
-        let (mut open, mut served) = (self.send(asks.map(plain)).len(), 0);
+        let (mut open, mut served) = (self.send(requests.map(plain)).len(), 0);
         while open > 0 {
             let message = match self.native.receive(until) {
                 Err(error) if error.kind() == ErrorKind::TimedOut => break,
-                heard => heard.expect("it keeps the connection").message,
+                received => received.expect("it keeps the connection").message,
             };
             if !is_waiting(&message) {
                 open -= 1;
@@ -103,7 +103,7 @@ impl Connection {
         let requests: Vec<_> = requests.collect();
         let parts = requests
             .iter()
-            .map(|(id, (client, ask))| (*id, client, ask));
+            .map(|(id, (client, request))| (*id, client, request));
         self.native.send_all(parts).expect("it reads");
         requests
     }
@@ -115,8 +115,8 @@ impl Connection {
 }
 
 /// A request whose answer the servers do not remember, so that it costs no memory.
-pub(super) const fn plain(ask: ClientRequest) -> (RetryIdentity, ClientRequest) {
-    (RetryIdentity::None, ask)
+pub(super) const fn plain(request: ClientRequest) -> (RetryIdentity, ClientRequest) {
+    (RetryIdentity::None, request)
 }
 
 const fn is_waiting(message: &ServerMessage) -> bool {

@@ -87,7 +87,7 @@ pub(super) fn run(options: &Options, print: Print<'_>) {
         ..Paging::default()
     };
     let by_prefix = list_locks(rows, |it| it.prefix = key("{app=5u8}").bytes().clone());
-    for (name, ask, rows) in [
+    for (name, request, rows) in [
         ("page of locks by prefix", by_prefix, rows),
         ("page of items", list_items(TAINTED, paging()), rows),
         ("page of an empty queue", list_items("empty", paging()), 0),
@@ -97,7 +97,7 @@ pub(super) fn run(options: &Options, print: Print<'_>) {
             rows,
         ),
     ] {
-        let page = |connection: &mut Connection| assert_eq!(rows_of(connection.call(&ask)), rows);
+        let page = |connection: &mut Connection| assert_eq!(rows_of(connection.call(&request)), rows);
         print(compare(name, &mut subjects, options, &page));
     }
     let _workers = subjects

@@ -121,14 +121,14 @@ fn queries(state: &State) -> Vec<(&'static str, ClientRequest)> {
 pub(super) fn run(cluster: &Cluster, options: &Options, print: Print<'_>) -> State {
     let mut table = Table::new(cluster, options, print);
     let mut state = table.fill();
-    for (name, ask) in queries(&state) {
-        table.native(name, &state, |_| ask.clone());
+    for (name, request) in queries(&state) {
+        table.native(name, &state, |_| request.clone());
     }
     for (name, target) in TARGETS {
         table.http(name, &state, target);
     }
-    for (name, ask) in COMMANDS {
-        table.native(name, &state, ask);
+    for (name, request) in COMMANDS {
+        table.native(name, &state, request);
         cluster.leader().connect().call(&set_tenant_limit(1));
     }
     let workers = populate::idle_workers(cluster);
@@ -228,12 +228,12 @@ impl<'a> Table<'a> {
         state
     }
 
-    fn native(&mut self, name: &'static str, state: &State, ask: impl Fn(u32) -> ClientRequest) {
+    fn native(&mut self, name: &'static str, state: &State, build: impl Fn(u32) -> ClientRequest) {
         let (cluster, numbers) = (self.cluster, 1..=self.options.at_once);
-        let asks: Vec<ClientRequest> = numbers.map(&ask).collect();
-        let one = || drop(cluster.leader().connect().call(&ask(0)));
+        let requests: Vec<ClientRequest> = numbers.map(&build).collect();
+        let one = || drop(cluster.leader().connect().call(&build(0)));
         let connection = cluster.leader().connect();
-        let many = |until| connection.burst(asks.into_iter(), until);
+        let many = |until| connection.burst(requests.into_iter(), until);
         self.one_and_many(name, state, one, many);
     }
 

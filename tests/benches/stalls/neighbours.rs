@@ -120,9 +120,9 @@ fn measure_beside(cluster: &Cluster, neighbour: impl FnOnce()) -> Vec<Duration> 
     let end = &LoadEnd::default();
     let quiet_client = move || {
         let mut times = Vec::new();
-        let mut timed = |ask: &ClientRequest| {
+        let mut timed = |request: &ClientRequest| {
             let began = Instant::now();
-            let answer = connection.call(ask);
+            let answer = connection.call(request);
             let took = began.elapsed();
             // The requests that were due meanwhile count too. Otherwise a stall would be one sample.
             let earlier = |time: &Duration| time.checked_sub(INTERVAL).filter(|it| *it >= INTERVAL);

@@ -118,12 +118,12 @@ pub(super) fn set_tenant_limit(max: u32) -> ClientRequest {
 }
 
 /// Sends the requests with the numbers below `count` to the leader.
-pub(super) fn fill(cluster: &Cluster, count: u32, ask: impl Fn(u32) -> ClientRequest + Sync) {
-    let (leader, ask) = (cluster.leader(), &ask);
+pub(super) fn fill(cluster: &Cluster, count: u32, build: impl Fn(u32) -> ClientRequest + Sync) {
+    let (leader, build) = (cluster.leader(), &build);
     thread::scope(|scope| {
         for first in 0..CONNECTIONS {
             let numbers = (first..count).step_by(CONNECTIONS as usize);
-            scope.spawn(move || leader.connect().pipeline(numbers.map(ask).map(plain)));
+            scope.spawn(move || leader.connect().pipeline(numbers.map(build).map(plain)));
         }
     });
 }

@@ -52,7 +52,7 @@ impl RepeatableRequest {
 }
 
 impl HttpClient {
-    pub(crate) fn new(servers: &Servers, seed: u64, name: String, told: Arc<HttpOracle>) -> Self {
+    pub(crate) fn new(servers: &Servers, seed: u64, name: String, oracle: Arc<HttpOracle>) -> Self {
         let mut ids = ids(seed, &name);
         Self {
             servers: servers.clone(),
@@ -60,7 +60,7 @@ impl HttpClient {
             conn: None,
             ids,
             name,
-            told,
+            told: oracle,
         }
     }
 
@@ -73,10 +73,10 @@ impl HttpClient {
         format!("{:016x}{:016x}", self.ids.next(), self.ids.next())
     }
 
-    fn attempt(&mut self, wanted: &RepeatableRequest) -> io::Result<Response> {
-        let answer = self.request(wanted);
-        if wanted.method == "POST" {
-            self.told.record_attempt(&wanted.key, answer.as_ref().ok());
+    fn attempt(&mut self, request: &RepeatableRequest) -> io::Result<Response> {
+        let answer = self.request(request);
+        if request.method == "POST" {
+            self.told.record_attempt(&request.key, answer.as_ref().ok());
         }
         if let Some(slot) = answer.as_ref().ok().and_then(slot) {
             self.told.record_slot(slot);
@@ -87,11 +87,11 @@ impl HttpClient {
         answer
     }
 
-    fn request(&mut self, wanted: &RepeatableRequest) -> io::Result<Response> {
+    fn request(&mut self, request: &RepeatableRequest) -> io::Result<Response> {
         // Some requests wait until the server gives up, and so do clients that know no other
         // server.
         let is_patient = self.servers.http.len() == 1 || self.ids.below(8) == 0;
-        let patience = if is_patient {
+        let timeout = if is_patient {
             LONG_ATTEMPT_TIMEOUT
         } else {
             ATTEMPT_TIMEOUT
@@ -101,14 +101,14 @@ impl HttpClient {
             None => Http::connect(self.server(), ATTEMPT_TIMEOUT)?,
         };
         let headers = [
-            ("Idempotency-Key", &*wanted.key),
-            ("Lock-Token", &*wanted.token),
+            ("Idempotency-Key", &*request.key),
+            ("Lock-Token", &*request.token),
         ];
         let headers: Vec<_> = headers
             .into_iter()
             .filter(|(_, value)| !value.is_empty())
             .collect();
-        let response = conn.request(wanted.method, &wanted.target, &headers, patience)?;
+        let response = conn.request(request.method, &request.target, &headers, timeout)?;
         self.conn = Some(conn);
         Ok(response)
     }
@@ -122,14 +122,14 @@ impl HttpClient {
     /// Gives up some claims that certainly had no effect so far.
     fn retry_until_answered(
         &mut self,
-        wanted: &RepeatableRequest,
+        request: &RepeatableRequest,
     ) -> Result<(Response, bool), String> {
         let until = Instant::now() + REQUEST_TIMEOUT;
         let mut is_first = true;
         loop {
-            let why = match self.attempt(wanted) {
+            let reason = match self.attempt(request) {
                 Ok(response) if is_final(&response) => return Ok((response, is_first)),
-                Ok(response) if self.should_give_up(wanted) => return Ok((response, false)),
+                Ok(response) if self.should_give_up(request) => return Ok((response, false)),
                 Ok(response) => format!("{response:?}"),
                 Err(error) => error.to_string(),
             };
@@ -137,15 +137,15 @@ impl HttpClient {
             self.switch_server();
             if Instant::now() > until {
                 let name = &self.name;
-                return Err(format!("{name}: {wanted:?}: {why}"));
+                return Err(format!("{name}: {request:?}: {reason}"));
             }
             std::thread::park_timeout(Duration::from_millis(10));
         }
     }
 
-    fn should_give_up(&mut self, wanted: &RepeatableRequest) -> bool {
+    fn should_give_up(&mut self, request: &RepeatableRequest) -> bool {
         let is_undone =
-            wanted.method == "POST" && self.told.outcome(&wanted.key) == KnownOutcome::NotDone;
+            request.method == "POST" && self.told.outcome(&request.key) == KnownOutcome::NotDone;
         is_undone && (self.servers.http.len() == 1 || self.ids.below(2) == 0)
     }
 
@@ -162,23 +162,23 @@ impl HttpClient {
 
     /// Queues a claim that stays until its timeout. Returns its ticket.
     pub(crate) fn queue(&mut self, claim: &Claim) -> Result<(u64, RepeatableRequest), String> {
-        let wanted = self.claim_request(claim);
-        let (response, _) = self.retry_until_answered(&wanted.without_waiting())?;
+        let request = self.claim_request(claim);
+        let (response, _) = self.retry_until_answered(&request.without_waiting())?;
         let ticket = ticket_of(&response).filter(|_| response.status == 202);
         let ticket = ticket.ok_or_else(|| format!("no ticket: {response:?}"))?;
-        Ok((ticket, wanted))
+        Ok((ticket, request))
     }
 
     /// Repeats a request until it is answered.
     pub(crate) fn resume_claim(
         &mut self,
         claim: &Claim,
-        wanted: &RepeatableRequest,
+        request: &RepeatableRequest,
     ) -> AcquireOutcome {
         let sent = Instant::now();
-        match self.retry_until_answered(wanted) {
+        match self.retry_until_answered(request) {
             Ok((response, _)) => acquire_outcome(&claim.key, &response, None, false, sent),
-            Err(why) => AcquireOutcome::NoAnswer(why),
+            Err(reason) => AcquireOutcome::NoAnswer(reason),
         }
     }
 
@@ -189,12 +189,12 @@ impl HttpClient {
         claim: &Claim,
         ticket_first: bool,
     ) -> (AcquireOutcome, RepeatableRequest) {
-        let wanted = self.claim_request(claim);
+        let request = self.claim_request(claim);
         let sent = Instant::now();
         let mut ticket = None;
         let mut is_first = true;
         if ticket_first {
-            match self.retry_until_answered(&wanted.without_waiting()) {
+            match self.retry_until_answered(&request.without_waiting()) {
                 Ok((response, first)) if response.status == 202 => {
                     ticket = (slot(&response).filter(|_| first)).zip(ticket_of(&response));
                     is_first = false;
@@ -203,12 +203,12 @@ impl HttpClient {
                 // end.
                 Ok((response, _)) => {
                     let ended = acquire_outcome(&claim.key, &response, None, false, sent);
-                    return (ended, wanted);
+                    return (ended, request);
                 }
-                Err(why) => return (AcquireOutcome::NoAnswer(why), wanted),
+                Err(reason) => return (AcquireOutcome::NoAnswer(reason), request),
             }
         }
-        let ended = match self.retry_until_answered(&wanted) {
+        let ended = match self.retry_until_answered(&request) {
             Ok((response, first)) => {
                 // Other claims go ahead if the client or its server is away, or does not answer an
                 // offer in time.
@@ -220,20 +220,20 @@ impl HttpClient {
                 let known = is_first && first && claim.wait.is_zero();
                 acquire_outcome(&claim.key, &response, ticket, known, sent)
             }
-            Err(why) => AcquireOutcome::NoAnswer(why),
+            Err(reason) => AcquireOutcome::NoAnswer(reason),
         };
-        (ended, wanted)
+        (ended, request)
     }
 
     /// Repeats the request at another server. `None` if that does not answer now.
     pub(crate) fn repeat_elsewhere(
         &mut self,
         claim: &Claim,
-        wanted: &RepeatableRequest,
+        request: &RepeatableRequest,
     ) -> Option<AcquireOutcome> {
         self.switch_server();
         let sent = Instant::now();
-        let response = self.attempt(wanted).ok()?;
+        let response = self.attempt(request).ok()?;
         is_final(&response).then(|| acquire_outcome(&claim.key, &response, None, false, sent))
     }
 
@@ -254,11 +254,11 @@ impl HttpClient {
     /// Releases a lock. With `twice` it repeats the request at another server, whose answer must be
     /// the same.
     pub(crate) fn release(&mut self, grant: &Grant, twice: bool) -> Result<Released, String> {
-        let wanted = self.grant_request("DELETE", grant, "");
-        let first = http_released(&self.retry_until_answered(&wanted)?.0)?;
+        let request = self.grant_request("DELETE", grant, "");
+        let first = http_released(&self.retry_until_answered(&request)?.0)?;
         if twice {
             self.switch_server();
-            let second = http_released(&self.retry_until_answered(&wanted)?.0)?;
+            let second = http_released(&self.retry_until_answered(&request)?.0)?;
             if first != second {
                 return Err(format!("a retried release: {first:?}, then {second:?}"));
             }
@@ -268,8 +268,8 @@ impl HttpClient {
 
     /// Releases a lock with a single try. Returns what is known about its outcome.
     pub(crate) fn release_once(&mut self, grant: &Grant) -> KnownOutcome {
-        let wanted = self.grant_request("DELETE", grant, "");
-        let answer = self.attempt(&wanted).ok();
+        let request = self.grant_request("DELETE", grant, "");
+        let answer = self.attempt(&request).ok();
         if !answer.as_ref().is_some_and(is_final) {
             self.switch_server();
         }
@@ -278,9 +278,9 @@ impl HttpClient {
 
     /// Renews a lease. Returns when the request was sent, if it succeeded.
     pub(crate) fn renew(&mut self, grant: &Grant) -> Result<Option<Instant>, String> {
-        let wanted = self.grant_request("PATCH", grant, "");
+        let request = self.grant_request("PATCH", grant, "");
         let sent = Instant::now();
-        let (response, _) = self.retry_until_answered(&wanted)?;
+        let (response, _) = self.retry_until_answered(&request)?;
         Ok((response.status == 200).then_some(sent))
     }
 
@@ -291,9 +291,9 @@ impl HttpClient {
         grant: &Grant,
         ttl: Duration,
     ) -> Result<KnownOutcome, String> {
-        let wanted =
+        let request =
             self.grant_request("PATCH", grant, &format!("?ttl={}ms", ttl.as_millis() * 10));
-        let answer = self.attempt(&wanted).ok();
+        let answer = self.attempt(&request).ok();
         if !answer.as_ref().is_some_and(is_final) {
             self.switch_server();
         }
@@ -317,13 +317,13 @@ impl HttpClient {
     /// Reads the state of a lock, and records it.
     pub(crate) fn inspect(&mut self, key: &str) -> Result<Response, String> {
         let newest = self.told.newest();
-        let wanted = RepeatableRequest {
+        let request = RepeatableRequest {
             method: "GET",
             target: format!("/v1/locks/{key}"),
             key: String::new(),
             token: String::new(),
         };
-        let (response, _) = self.retry_until_answered(&wanted)?;
+        let (response, _) = self.retry_until_answered(&request)?;
         self.told.record_read(key, &response, newest)?;
         Ok(response)
     }

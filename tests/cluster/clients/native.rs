@@ -107,15 +107,15 @@ impl NativeClient {
         &mut self,
         id: RequestId,
         client: &RetryIdentity,
-        ask: &ClientRequest,
+        request: &ClientRequest,
     ) -> Result<(Answers, bool), String> {
         let until = Instant::now() + REQUEST_TIMEOUT;
         let mut is_first = true;
         loop {
-            let asked = self
+            let result = self
                 .connected(until)
-                .and_then(|conn| conn.request(id, client, ask, ATTEMPT_TIMEOUT));
-            let why = match asked {
+                .and_then(|conn| conn.request(id, client, request, ATTEMPT_TIMEOUT));
+            let reason = match result {
                 Ok(answered) => match &answered.message {
                     ServerMessage::Rejected(Rejection { code, .. }) if is_transient(*code) => {
                         format!("{:?}", answered.message)
@@ -133,7 +133,7 @@ impl NativeClient {
             self.conn = None;
             self.at += 1;
             if Instant::now() > until {
-                return Err(format!("{}: {ask:?}: {why}", self.name));
+                return Err(format!("{}: {request:?}: {reason}", self.name));
             }
             std::thread::park_timeout(Duration::from_millis(10));
         }
@@ -162,13 +162,13 @@ impl NativeClient {
     pub(crate) fn open_session(&mut self, identifier: &str) -> Result<(), String> {
         let (id, client) = self.next();
         let sent = Instant::now();
-        let ask = ClientRequest::OpenSession {
+        let request = ClientRequest::OpenSession {
             ttl_ms: u64::try_from(SESSION_TTL.as_millis()).expect("it is short"),
             identifier: bytes::Bytes::copy_from_slice(identifier.as_bytes()),
             threads: false,
             grace_ms: None,
         };
-        match self.retry_until_answered(id, &client, &ask)?.0.message {
+        match self.retry_until_answered(id, &client, &request)?.0.message {
             ServerMessage::Decided {
                 answer: Answer::SessionOpened { session, .. },
                 token: Some(secret),
@@ -196,9 +196,9 @@ impl NativeClient {
         };
         let id = self.id();
         let sent = Instant::now();
-        let ask = ClientRequest::KeepAlive { session };
+        let request = ClientRequest::KeepAlive { session };
         match self
-            .retry_until_answered(id, &RetryIdentity::None, &ask)?
+            .retry_until_answered(id, &RetryIdentity::None, &request)?
             .0
             .message
         {
@@ -218,14 +218,14 @@ impl NativeClient {
     /// Takes a lock. Also returns the request, so that it can be repeated.
     pub(crate) fn acquire(&mut self, claim: &Claim) -> (AcquireOutcome, RepeatableClaim) {
         let (id, client) = self.next();
-        let ask = acquire(&claim.key, claim.mode, claim.life, claim.wait, &self.name);
+        let request = acquire(&claim.key, claim.mode, claim.life, claim.wait, &self.name);
         let sent = Instant::now();
         let again = RepeatableClaim {
             id,
             client,
-            ask: ask.clone(),
+            ask: request.clone(),
         };
-        let ended = match self.retry_until_answered(id, &client, &ask) {
+        let ended = match self.retry_until_answered(id, &client, &request) {
             Ok((answered, is_first)) => {
                 // A claim of a session is granted without an offer, and so is one that does not wait.
                 let needs_no_offer = self.session().is_some() || claim.wait.is_zero();
@@ -233,7 +233,7 @@ impl NativeClient {
                     needs_no_offer || self.servers.pauses.has_no_pause_since(self.server(), sent);
                 acquire_outcome(&claim.key, answered, is_first && in_order, sent)
             }
-            Err(why) => AcquireOutcome::NoAnswer(why),
+            Err(reason) => AcquireOutcome::NoAnswer(reason),
         };
         (ended, again)
     }
@@ -264,12 +264,12 @@ impl NativeClient {
     /// the same.
     pub(crate) fn release(&mut self, grant: &Grant, twice: bool) -> Result<Released, String> {
         let (id, client) = self.next();
-        let ask = ClientRequest::release(proof(grant));
-        let first = released(&self.retry_until_answered(id, &client, &ask)?.0.message)?;
+        let request = ClientRequest::release(proof(grant));
+        let first = released(&self.retry_until_answered(id, &client, &request)?.0.message)?;
         if twice {
             self.conn = None;
             self.at += 1;
-            let second = released(&self.retry_until_answered(id, &client, &ask)?.0.message)?;
+            let second = released(&self.retry_until_answered(id, &client, &request)?.0.message)?;
             if first != second {
                 return Err(format!("a retried release: {first:?}, then {second:?}"));
             }
@@ -280,20 +280,20 @@ impl NativeClient {
     /// Queues a claim and disconnects. Returns its ticket.
     pub(crate) fn queue(&mut self, claim: &Claim) -> Result<(u64, RepeatableClaim), String> {
         let (id, client) = self.next();
-        let ask = acquire(&claim.key, claim.mode, claim.life, claim.wait, &self.name);
+        let request = acquire(&claim.key, claim.mode, claim.life, claim.wait, &self.name);
         let until = Instant::now() + REQUEST_TIMEOUT;
         loop {
-            let asked = self.connected(until).and_then(|conn| {
-                conn.send_request(id, &client, &ask)?;
+            let result = self.connected(until).and_then(|conn| {
+                conn.send_request(id, &client, &request)?;
                 conn.receive(Instant::now() + ATTEMPT_TIMEOUT)
             });
             self.conn = None;
             self.at += 1;
-            match asked.map(|heard| heard.message) {
+            match result.map(|received| received.message) {
                 Ok(ServerMessage::Decided {
                     answer: Answer::Queued { ticket, .. },
                     ..
-                }) => return Ok((ticket.get(), RepeatableClaim { id, client, ask })),
+                }) => return Ok((ticket.get(), RepeatableClaim { id, client, ask: request })),
                 Ok(message) if Instant::now() > until => {
                     return Err(format!("no ticket: {message:?}"));
                 }
@@ -312,18 +312,18 @@ impl NativeClient {
         let sent = Instant::now();
         match self.retry_until_answered(again.id, &again.client, &again.ask) {
             Ok((answered, _)) => acquire_outcome(&claim.key, answered, false, sent),
-            Err(why) => AcquireOutcome::NoAnswer(why),
+            Err(reason) => AcquireOutcome::NoAnswer(reason),
         }
     }
 
     /// The state of a lock.
     pub(crate) fn inspect(&mut self, key: &str) -> Result<LockView, String> {
         let id = self.id();
-        let ask = ClientRequest::Read(Query::Inspect {
+        let request = ClientRequest::Read(Query::Inspect {
             key: Key::from_path(key).expect("it is a path"),
         });
         match self
-            .retry_until_answered(id, &RetryIdentity::None, &ask)?
+            .retry_until_answered(id, &RetryIdentity::None, &request)?
             .0
             .message
         {
@@ -335,13 +335,13 @@ impl NativeClient {
     /// Renews a lease. Returns the time from which the new ttl counts.
     pub(crate) fn renew(&mut self, grant: &Grant) -> Result<Option<Instant>, String> {
         let id = self.id();
-        let ask = ClientRequest::Renew {
+        let request = ClientRequest::Renew {
             proof: proof(grant),
             ttl_ms: None,
         };
         let sent = Instant::now();
         let message = self
-            .retry_until_answered(id, &RetryIdentity::None, &ask)?
+            .retry_until_answered(id, &RetryIdentity::None, &request)?
             .0
             .message;
         Ok(match message {

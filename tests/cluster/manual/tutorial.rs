@@ -98,8 +98,8 @@ impl Machines {
                 self.shell
                     .set(example, &printed.pop_front().expect("it came"));
             } else if prompt.ends_with('#') {
-                let said = self.type_as_root(machine, typed);
-                printed = secrets(&said).map(str::to_owned).collect();
+                let output = self.type_as_root(machine, typed);
+                printed = secrets(&output).map(str::to_owned).collect();
             } else {
                 self.type_as_user(typed);
             }

@@ -38,39 +38,39 @@ struct Secrets(Vec<(String, Vec<u8>)>);
 
 impl Secrets {
     /// The longest digits of a secret; what stands around them, as the name of the cluster, is none.
-    fn add(&mut self, what: &str, secret: &str) {
+    fn add(&mut self, label: &str, secret: &str) {
         let parts = secret.split(|letter: char| !letter.is_ascii_hexdigit());
         let digits = parts.max_by_key(|part| part.len()).unwrap_or_default();
-        assert!(digits.len() >= 32, "{what} is no secret: {secret:?}");
+        assert!(digits.len() >= 32, "{label} is no secret: {secret:?}");
         let bytes = (0..digits.len() / 2).map(|at| u8::from_str_radix(&digits[2 * at..][..2], 16));
         let bytes = bytes.collect::<Result<_, _>>().expect("they are digits");
-        self.0.push((format!("{what}, as text"), digits.into()));
-        self.0.push((format!("{what}, as bytes"), bytes));
+        self.0.push((format!("{label}, as text"), digits.into()));
+        self.0.push((format!("{label}, as bytes"), bytes));
     }
 
     /// Which of them are there.
     fn find(&self, there: &[u8]) -> Vec<&str> {
         let is_there = |secret: &[u8]| there.windows(secret.len()).any(|part| part == secret);
         let found = self.0.iter().filter(|(_, secret)| is_there(secret));
-        found.map(|(what, _)| &**what).collect()
+        found.map(|(label, _)| &**label).collect()
     }
 }
 
 /// Takes a lock and opens a session, and looks for every secret of the cluster wherever others may read.
 pub(super) fn assert_no_leaks(hosts: &Hosts, invitations: &str, key_of_ci: &str) {
     let key_of_eve = hosts.add_user("eve", &["--allow", "read *", "--zone", "*"]);
-    let ask = |key: &str, method: &str, path: &str| {
+    let send = |key: &str, method: &str, path: &str| {
         let url = format!("https://{}:7600{path}", Network::remote_address(2));
         let proof = format!("Authorization: Bearer {key}");
         let mut curl = hosts.network.command(CLIENT, "curl".as_ref());
         let curl = curl.args(["-sk", "-X", method, "-H", &proof, &url]);
         text(&curl.output().expect("it runs").stdout)
     };
-    let given = |path: &str, field: &str| {
-        let answer = ask(key_of_ci, "POST", path);
+    let issued = |path: &str, field: &str| {
+        let answer = send(key_of_ci, "POST", path);
         let answer: Value = serde_json::from_str(&answer).expect("it is JSON");
-        let given = answer[field].as_str();
-        given
+        let issued = answer[field].as_str();
+        issued
             .unwrap_or_else(|| panic!("{path}: {answer}"))
             .to_owned()
     };
@@ -84,25 +84,25 @@ pub(super) fn assert_no_leaks(hosts: &Hosts, invitations: &str, key_of_ci: &str)
         let secret = key.split('_').nth(1).expect("it is a key");
         secrets.add(&format!("the API key of {name}"), secret);
     }
-    let token = given("/v1/locks/deploy%2Ftold?ttl=1h", "token");
+    let token = issued("/v1/locks/deploy%2Ftold?ttl=1h", "token");
     secrets.add("a token", &token);
     secrets.add(
         "a session's secret",
-        &given("/v1/sessions?ttl=1h", "secret"),
+        &issued("/v1/sessions?ttl=1h", "secret"),
     );
     let token_key = fs::read_to_string(key_of(hosts, 1)).expect("it is there");
     secrets.add("the token key", &token_key);
 
     for path in ANSWERS {
-        let answer = ask(&key_of_eve, "GET", path);
+        let answer = send(&key_of_eve, "GET", path);
         assert!(
             !answer.is_empty() && !answer.contains("urn:tenure:problem:f"),
             "{path}: {answer}"
         );
         assert_eq!(secrets.find(answer.as_bytes()), [""; 0], "{path}");
     }
-    let ask_as_ci = |method: &str, path: &str| ask(key_of_ci, method, path);
-    for refusal in refusals(ask_as_ci, invitations, &token) {
+    let send_as_ci = |method: &str, path: &str| send(key_of_ci, method, path);
+    for refusal in refusals(send_as_ci, invitations, &token) {
         assert_eq!(secrets.find(refusal.as_bytes()), [""; 0], "{refusal}");
     }
     for (at, server) in hosts.servers.iter().enumerate() {
@@ -123,18 +123,18 @@ fn a_snapshot_holds_no_secret() {
     let mut members = Members::new(1);
     members.start_all();
     let mut http = Http::connect(members.http(1), PATIENCE).expect("it listens");
-    let mut given = |path: &str, headers: &[(&str, &str)], field: &str| {
+    let mut issued = |path: &str, headers: &[(&str, &str)], field: &str| {
         let answer = http
             .request("POST", path, headers, PATIENCE)
             .expect("it answers")
             .json();
-        let given = answer[field].as_str().map(str::to_owned);
-        given.unwrap_or_else(|| panic!("{path}: {answer}"))
+        let issued = answer[field].as_str().map(str::to_owned);
+        issued.unwrap_or_else(|| panic!("{path}: {answer}"))
     };
     let mut secrets = Secrets::default();
-    let key = given("/v1/users?user=releaser&right=admin", &[], "api_key");
+    let key = issued("/v1/users?user=releaser&right=admin", &[], "api_key");
     secrets.add("an API key", key.split('_').nth(1).expect("it is a key"));
-    let invitation = given("/v1/members:invite", &[], "secret");
+    let invitation = issued("/v1/members:invite", &[], "secret");
     secrets.add(
         "an invitation",
         invitation.split('_').nth(1).unwrap_or(&invitation),
@@ -145,11 +145,11 @@ fn a_snapshot_holds_no_secret() {
     let keyed = |key| [user, ("Idempotency-Key", key)];
     secrets.add(
         "a token",
-        &given("/v1/locks/kept-lock?ttl=1h", &keyed("1"), "token"),
+        &issued("/v1/locks/kept-lock?ttl=1h", &keyed("1"), "token"),
     );
-    let session = given("/v1/sessions?ttl=1h", &keyed("2"), "secret");
+    let session = issued("/v1/sessions?ttl=1h", &keyed("2"), "secret");
     secrets.add("a session's secret", &session);
-    let token = given(
+    let token = issued(
         "/v1/locks/other?seq=1",
         &[user, ("Lock-Session", &session)],
         "token",
@@ -190,7 +190,7 @@ fn assert_in_no_file(hosts: &Hosts, secrets: &Secrets) {
 
 /// Answers that refuse a request: for a missing right, a wrong value, a used invitation, and the token
 /// of another lock.
-fn refusals(ask: impl Fn(&str, &str) -> String, invitations: &str, token: &str) -> [String; 4] {
+fn refusals(send: impl Fn(&str, &str) -> String, invitations: &str, token: &str) -> [String; 4] {
     let mut words = invitations.split_whitespace();
     let invitation = words.find(|word| word.starts_with("tnr_"));
     let invitation = invitation.expect("there is one");
@@ -203,7 +203,7 @@ fn refusals(ask: impl Fn(&str, &str) -> String, invitations: &str, token: &str) 
         ("DELETE", &other, "bad-proof"),
     ];
     refused.map(|(method, path, code)| {
-        let refusal = ask(method, path);
+        let refusal = send(method, path);
         assert!(refusal.contains(code), "{method} {path}: {refusal}");
         refusal
     })

@@ -101,8 +101,8 @@ fn nginx(server: &Server, keeps_line: impl Fn(&str) -> bool) -> (Process, Socket
     let at = SocketAddr::new(private_address(), 7680);
     let block = block.replace("127.0.0.1:7600", &server.http().to_string());
     let block = block.replace("443 ssl", &at.to_string());
-    let is_kept = |line: &&str| keeps_line(line) && !line.contains("ssl_certificate");
-    let block = block.lines().filter(is_kept).collect::<Vec<_>>().join("\n");
+    let is_included = |line: &&str| keeps_line(line) && !line.contains("ssl_certificate");
+    let block = block.lines().filter(is_included).collect::<Vec<_>>().join("\n");
     let kinds = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"];
     let paths = kinds.map(|kind| format!("{kind}_temp_path .;")).concat();
     let config = format!(
@@ -240,8 +240,8 @@ fn no_text_of_a_user_turns_the_direction_of_a_terminal() {
         "user ls",
         "config history",
     ] {
-        let shown = server.run_as_operator(&command.split(' ').collect::<Vec<_>>());
-        assert!(!shown.contains(['\u{202e}', '\u{2028}']), "{shown}");
+        let output = server.run_as_operator(&command.split(' ').collect::<Vec<_>>());
+        assert!(!output.contains(['\u{202e}', '\u{2028}']), "{output}");
     }
 }
 
@@ -270,13 +270,13 @@ fn a_refused_certificate_or_invitation_is_told_why_and_logged() {
         curl.arg(format!("https://{}/v1/me", server.http()));
         output_text(&run(curl.current_dir(server.folder.path())))
     };
-    for (file, why) in [
+    for (file, reason) in [
         ("foreign.pem", "no configured CA"),
         ("odd.pem", "critical extension"),
     ] {
         let refused = me(&["--cert", file]);
-        assert!(refused.contains(why), "{refused}");
-        assert!(server.wait_for_log(why).contains("audit"));
+        assert!(refused.contains(reason), "{refused}");
+        assert!(server.wait_for_log(reason).contains("audit"));
         let served = me(&["--cert", file, "--oauth2-bearer", &key]);
         assert!(served.contains("\"user\":\"ci\""), "{served}");
     }

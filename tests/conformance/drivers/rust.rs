@@ -152,8 +152,8 @@ impl Driver {
 }
 
 fn connect(request: Request) -> Result<Client, Error> {
-    let patience = Duration::from_millis(request.patience_ms);
-    let mut options = Options::new(request.endpoints).patience(patience);
+    let timeout = Duration::from_millis(request.patience_ms);
+    let mut options = Options::new(request.endpoints).patience(timeout);
     let api_key = request.api_key.unwrap_or_default();
     // The last part of an API key names the cluster's authority.
     let authority = api_key.rsplit('_').next().and_then(|id| id.parse().ok());
@@ -202,17 +202,17 @@ async fn claim(client: &Client, request: Request) -> Result<Held, Error> {
 
 /// Works in steps until the client tells of a loss, and serves the requests for the handle.
 async fn work(handle: u64, mut held: Held, mut requests: mpsc::Receiver<Request>) {
-    let (mut untold, mut trusted, mut is_told) = (0.0, 0.0, false);
+    let (mut untold, mut trusted, mut is_notified) = (0.0, 0.0, false);
     loop {
         let at = monotonic();
         // After a pause of the process, the timer of the client's task is as overdue as this one.
         yield_now().await;
         let is_lost = select! { biased;
-            _ = held.guard().lost(), if !is_told => true,
+            _ = held.guard().lost(), if !is_notified => true,
             () = async {} => false,
         };
         if is_lost {
-            is_told = true;
+            is_notified = true;
             let event = json!({
                 "event": "lost", "handle": handle, "untold": untold, "trusted": trusted,
             });

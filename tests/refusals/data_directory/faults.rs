@@ -154,10 +154,10 @@ fn outcome(server: &mut Members, path: &Path, stored: &Stored) -> Result<Outcome
         };
     };
     let message = output.lines().last().unwrap_or_default();
-    let names_place = message.contains(&*server.data(1).to_string_lossy());
+    let names_path = message.contains(&*server.data(1).to_string_lossy());
     // A start that is refused later has already counted itself in the superblock.
     let is_left = path.ends_with("superblock") || fs::read(path).ok() == before;
-    match code.filter(|_| names_place && is_left) {
+    match code.filter(|_| names_path && is_left) {
         Some(70) if message.contains("tenure member replace") => Ok(Damage),
         Some(78) if message.contains("copy it from another server") => Ok(Config),
         _ => Err(format!("exit code {code:?}: {output}")),

@@ -131,8 +131,8 @@ fn hide_secrets(error: &mut Error) {
             continue;
         };
         let is_secret = may_be_secret(word) || (is_of_token && kind == ContextKind::InvalidValue);
-        let shown = safe_text(if is_secret { "…" } else { word });
-        error.insert(kind, ContextValue::String(shown));
+        let escaped = safe_text(if is_secret { "…" } else { word });
+        error.insert(kind, ContextValue::String(escaped));
     }
 }
 

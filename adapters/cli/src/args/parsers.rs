@@ -97,15 +97,15 @@ pub(crate) fn parse_zone(text: &str) -> Result<String, String> {
 pub(crate) fn parse_lock_name(text: &str) -> Result<Key, String> {
     let key = Key::from_text(text).map_err(|error| error.to_string())?;
     let is_quoted = text.starts_with('"');
-    match key.doubt().filter(|doubt| doubt.is_slip() && !is_quoted) {
+    match key.doubt().filter(|lint| lint.is_slip() && !is_quoted) {
         None => Ok(key),
-        Some(doubt) => {
-            let (why, quoted) = (doubt.text(), key.in_quotes());
+        Some(lint) => {
+            let (reason, quoted) = (lint.text(), key.in_quotes());
             let braces =
-                (doubt == NameLint::Pairs).then(|| format!("; for pairs, write '{{{text}}}'"));
+                (lint == NameLint::Pairs).then(|| format!("; for pairs, write '{{{text}}}'"));
             let braces = braces.unwrap_or_default();
             Err(format!(
-                "{why}{braces}; if you mean this name, write '{quoted}'"
+                "{reason}{braces}; if you mean this name, write '{quoted}'"
             ))
         }
     }
@@ -125,8 +125,8 @@ pub(crate) fn parse_grace(text: &str) -> Result<Duration, String> {
 }
 
 pub(crate) fn parse_mode(text: &str) -> Result<Mode, String> {
-    let what = "expected exclusive, shared, nl, cr, cw, pr, pw or ex";
-    Mode::named(text).ok_or_else(|| what.to_owned())
+    let message = "expected exclusive, shared, nl, cr, cw, pr, pw or ex";
+    Mode::named(text).ok_or_else(|| message.to_owned())
 }
 
 /// Parses `2/5`: two permits of a lock with a capacity of five.
@@ -143,11 +143,11 @@ pub(crate) fn parse_permits(text: &str) -> Result<Mode, String> {
 
 /// Parses a lock with its mode, as `shared:queue/in` or `2/5:pool`.
 pub(crate) fn parse_lock_with_mode(text: &str) -> Result<Part, String> {
-    let what = "expected MODE:NAME, such as shared:queue/in, or 2/5:pool for two of five permits";
-    let (how, name) = text.split_once(':').ok_or(what)?;
+    let message = "expected MODE:NAME, such as shared:queue/in, or 2/5:pool for two of five permits";
+    let (how, name) = text.split_once(':').ok_or(message)?;
     let mode = parse_mode(how)
         .or_else(|_| parse_permits(how))
-        .map_err(|_| what)?;
+        .map_err(|_| message)?;
     let key = parse_lock_name(name)?;
     Ok(Part { key, mode })
 }
@@ -178,11 +178,11 @@ pub(crate) fn read_private_key(file: &str) -> Result<PrivateKey, String> {
 
 pub(crate) fn parse_token(text: &str) -> Result<TokenText, String> {
     let text = trim_pasted(text);
-    let what = match text.is_empty() {
+    let message = match text.is_empty() {
         true => "it is empty",
         false => "not a token: `tenure acquire` prints one",
     };
-    TokenText::parse(text).ok_or_else(|| what.to_owned())
+    TokenText::parse(text).ok_or_else(|| message.to_owned())
 }
 
 #[cfg(test)]
@@ -205,8 +205,8 @@ mod tests {
             ("9999", "or 9999ms"),
             ("banana", "30s"),
         ] {
-            let told = parse_duration(text).expect_err(text);
-            assert!(told.contains(hint), "{told}");
+            let error = parse_duration(text).expect_err(text);
+            assert!(error.contains(hint), "{error}");
         }
         assert_eq!(parse_ttl("none"), Ok(Ttl::None));
         assert!(parse_ttl("499ms").is_err() && parse_ttl("25h").is_err());
@@ -240,8 +240,8 @@ mod tests {
             ("a\u{200b}", r#""a\u{200b}""#),
             (r#"env="test""#, r#""env=\"test\"""#),
         ] {
-            let told = parse_lock_name(slip).expect_err(slip);
-            assert!(told.ends_with(&format!("write '{quoted}'")), "{told}");
+            let error = parse_lock_name(slip).expect_err(slip);
+            assert!(error.ends_with(&format!("write '{quoted}'")), "{error}");
             assert_eq!(
                 parse_lock_name(quoted).and_then(|key| parse_lock_name(&key.in_quotes())),
                 parse_lock_name(quoted)

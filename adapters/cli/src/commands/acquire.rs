@@ -126,27 +126,27 @@ pub(crate) async fn acquire(acquire: &AcquireArgs) -> Result<(), Exit> {
 }
 
 pub(crate) async fn explain(words: &ExplainArgs) -> Result<(), Exit> {
-    let asked = &words.acquire;
+    let args = &words.acquire;
     if let Some(name) = &words.user {
-        return user::explain(name, asked).await;
+        return user::explain(name, args).await;
     }
-    let client = connect_client(&asked.view.service)?;
-    let request = build_lock_request(&client, &asked.claim, holder_name::for_parent_process())
-        .wait(asked.wait);
+    let client = connect_client(&args.view.service)?;
+    let request = build_lock_request(&client, &args.claim, holder_name::for_parent_process())
+        .wait(args.wait);
     let explained = request.clone().explain().await?.value;
-    let lacks_wait = asked.wait.is_zero() && matches!(explained, Explained::Fail(_)) && {
+    let lacks_wait = args.wait.is_zero() && matches!(explained, Explained::Fail(_)) && {
         let waiting = request.wait(Duration::from_millis(WAIT_MS_MAX));
         matches!(waiting.explain().await?.value, Explained::Wait { .. })
     };
-    let limits = match &asked.claim.limits {
+    let limits = match &args.claim.limits {
         Some(pairs) => Some(ApplyingLimits::fetch(&client, pairs).await?),
         None => None,
     };
-    if let (Some(limits), OutputFormat::Table) = (&limits, asked.view.output) {
+    if let (Some(limits), OutputFormat::Table) = (&limits, args.view.output) {
         limits.print()?;
     }
     let limits = limits.as_ref().map(ApplyingLimits::to_json);
-    print::print_explanation(&explained, limits, asked.view.output).map_err(|mut exit| {
+    print::print_explanation(&explained, limits, args.view.output).map_err(|mut exit| {
         if lacks_wait && exit.code == Code::Refused {
             exit.message += "; with --wait, or in `tenure lock`, it would wait";
         }
@@ -157,10 +157,10 @@ pub(crate) async fn explain(words: &ExplainArgs) -> Result<(), Exit> {
 /// Prints what a request would result in.
 pub(crate) async fn print_dry_run(
     client: &Client,
-    ask: ClientRequest,
+    request: ClientRequest,
     output: OutputFormat,
 ) -> Result<(), Exit> {
-    print::print_explanation(&client.explain(ask).await?.value, None, output)
+    print::print_explanation(&client.explain(request).await?.value, None, output)
 }
 
 /// A client, and the proof of a grant for it.
@@ -169,8 +169,8 @@ pub(crate) fn connect_with_proof(
     service: &ServiceArgs,
 ) -> Result<(Client, Proof), Exit> {
     if grant.token.key.is_some() && grant.key.is_none() {
-        let why = "the token is bound to a key: add --key FILE";
-        return Err(Exit::usage(why));
+        let message = "the token is bound to a key: add --key FILE";
+        return Err(Exit::usage(message));
     }
     let client = Client::connect(client_options(service, grant.key.as_ref()))?;
     let proof = Proof::by_text(grant.name.clone(), grant.token);
@@ -181,11 +181,11 @@ pub(crate) async fn release(release: &ReleaseArgs) -> Result<(), Exit> {
     let (client, proof) = connect_with_proof(&release.grant, &release.service)?;
     let to = release.to.map(TicketId::new);
     if release.trial.explain {
-        let ask = match to {
+        let request = match to {
             Some(to) => ClientRequest::Transfer { proof, to },
             None => ClientRequest::release(proof),
         };
-        return print_dry_run(&client, ask, OutputFormat::Table).await;
+        return print_dry_run(&client, request, OutputFormat::Table).await;
     }
     if let Some(to) = to {
         let handed = client.transfer(proof, to).await;

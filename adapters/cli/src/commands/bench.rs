@@ -272,7 +272,7 @@ async fn measure_target(
         phase: AtomicU8::new(WARM),
         has_counted: AtomicBool::new(false),
     });
-    let (tell, mut errors) = mpsc::channel(1);
+    let (sender, mut errors) = mpsc::channel(1);
     let mut clients = Vec::new();
     for number in 0..bench.clients {
         let key = match bench.contend {
@@ -280,9 +280,9 @@ async fn measure_target(
             false => format!("bench/{number}"),
         };
         let ran = run_client(Arc::clone(&target), Arc::clone(&state), number, key);
-        let tell = tell.clone();
+        let sender = sender.clone();
         // One error is enough.
-        let report = move |error: &io::Error| drop(tell.try_send(no_service_error(error)));
+        let report = move |error: &io::Error| drop(sender.try_send(no_service_error(error)));
         clients.push(spawn(async { ran.await.inspect_err(report) }));
     }
     // The first error of a client ends the run, since there will be no result.
@@ -301,8 +301,8 @@ async fn measure_target(
     let before = usage()?;
     let begin = clock::now();
     state.phase.store(COUNT, Ordering::Relaxed);
-    let what = format!("Measuring for {} s{turn}", bench.seconds);
-    show_elapsed(&what, run_for(bench.seconds)).await?;
+    let message = format!("Measuring for {} s{turn}", bench.seconds);
+    show_elapsed(&message, run_for(bench.seconds)).await?;
     // Without a cycle there is no figure, and the ratio of two runs is no number.
     while !state.has_counted.load(Ordering::Relaxed) {
         run_for(OVERTIME_SECONDS).await?;

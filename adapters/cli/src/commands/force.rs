@@ -109,12 +109,12 @@ pub(crate) async fn force_unlock(taking: &ForceArgs, after_ms: Option<u64>) -> R
 
 pub(crate) async fn kill_session(kill: &KillArgs) -> Result<(), Exit> {
     let client = connect_client(&kill.view.service)?;
-    let wanted = tenure_client::Kill {
+    let request = tenure_client::Kill {
         session: kill.session,
         cause: kill.cause.to_cause(),
     };
     if kill.trial.explain {
-        return print_dry_run(&client, ClientRequest::Kill(wanted), kill.view.output).await;
+        return print_dry_run(&client, ClientRequest::Kill(request), kill.view.output).await;
     }
-    print::print_killed_session(&client.kill_session(wanted).await?, kill.view.output)
+    print::print_killed_session(&client.kill_session(request).await?, kill.view.output)
 }

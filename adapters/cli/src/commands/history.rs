@@ -145,11 +145,11 @@ fn print_events(
     match output {
         OutputFormat::Table => {
             let mut rest = events.clone();
-            let shown = events.filter(|event| {
+            let visible = events.filter(|event| {
                 rest.next();
                 !has_left_by_grant(event, rest.as_slice())
             });
-            table.print_page(shown.map(|event| event_row(event, now)))
+            table.print_page(visible.map(|event| event_row(event, now)))
         }
         OutputFormat::Json => print_lines(events.map(|event| event_to_json(event, now))),
     }

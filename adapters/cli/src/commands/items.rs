@@ -56,7 +56,7 @@ fn parse_item_selection(text: &str) -> Result<ItemSelection, String> {
         return Ok(ItemSelection::Matching(None));
     }
     let expected =
-        |why| format!("expected an item's ID, `all`, or a condition on its pairs: {why}");
+        |error| format!("expected an item's ID, `all`, or a condition on its pairs: {error}");
     Ok(ItemSelection::Matching(Some(
         Selector::parse(text).map_err(expected)?,
     )))

@@ -175,10 +175,10 @@ async fn set_limit(name: &str, group: &Group, setting: &LimitSettingArgs) -> Res
     let row = row.ok_or_else(|| Exit::refused(format!("another client has removed {name}")))?;
     if let Some((limit, _)) = name.split_once('/')
         && let Ok(Some(limit)) = fetch_limit(&client, limit).await
-        && let Some(doubt) = row.group.doubt_as_override_of(&limit.group)
+        && let Some(lint) = row.group.doubt_as_override_of(&limit.group)
     {
         let undo = format!("to remove it, run `tenure limit rm {name}`");
-        eprintln!("tenure: warning: {}; {undo}", safe_text(doubt));
+        eprintln!("tenure: warning: {}; {undo}", safe_text(lint));
     }
     if setting.view.output == OutputFormat::Json {
         let mut json = row.to_json();
@@ -300,15 +300,15 @@ impl ApplyingLimits {
         let rows = self.0.iter().map(|limit| {
             let [name, max, used, waiting, group] = limit.cells();
             let names = limit.holders.iter().map(|by| safe_text(&by.holder));
-            let (room, last) = match limit.is_replaced {
+            let (free, last) = match limit.is_replaced {
                 true => {
                     let by = join_with(self.override_names(limit).map(safe_text), ", ");
                     (None, format!("(replaced by {by})"))
                 }
                 false => (free_permits(limit), join_with(names, ", ")),
             };
-            let room = room.map_or_else(|| "-".to_owned(), |room| room.to_string());
-            [name, max, used, room, waiting, group, last]
+            let free = free.map_or_else(|| "-".to_owned(), |free| free.to_string());
+            [name, max, used, free, waiting, group, last]
         });
         let head = [
             "LIMIT", "MAX", "USED", "ROOM", "WAITING", "GROUP", "HOLDERS",

@@ -33,31 +33,31 @@ pub(crate) struct LoginArgs {
 /// Checks an API key at a server, and saves the key and the addresses of the servers.
 pub(crate) async fn login(login: &LoginArgs) -> Result<(), Exit> {
     let folder = config_folder().ok_or_else(|| {
-        let what = "neither HOME nor XDG_CONFIG_HOME is set: use TENURE_API_KEY";
-        Exit::config(what)
+        let message = "neither HOME nor XDG_CONFIG_HOME is set: use TENURE_API_KEY";
+        Exit::config(message)
     })?;
     let api_key = prompt_for_key()?;
     let dialer = authority_id_in_key(&api_key).and_then(Dialer::trusting);
     let dialer = dialer.ok_or_else(|| Exit::usage(NO_API_KEY))?;
     let (at, native) = classify_addresses(&dialer, &login.at).await?;
-    let ask = |path| HttpRequest {
+    let request = |path| HttpRequest {
         api_key: Some(&api_key),
         ..HttpRequest::get(path)
     };
     let silent = Exit::with_subject(Code::NoService, &at);
     let read = async |path| {
-        let (status, answer) = send_to_host(&dialer, &at, &ask(path))
+        let (status, answer) = send_to_host(&dialer, &at, &request(path))
             .await
             .map_err(&silent)?;
         if status != 200 {
-            let why = answer["detail"].as_str();
-            let why = why.unwrap_or("it refuses the API key");
+            let reason = answer["detail"].as_str();
+            let reason = reason.unwrap_or("it refuses the API key");
             let code = match status {
                 401 | 403 => Code::NotPermitted,
                 429 | 503 => Code::NoService,
                 _ => Code::Refused,
             };
-            return Err(Exit::new(code, format!("{at}: {why}")));
+            return Err(Exit::new(code, format!("{at}: {reason}")));
         }
         Ok(answer)
     };
@@ -70,7 +70,7 @@ pub(crate) async fn login(login: &LoginArgs) -> Result<(), Exit> {
         },
         urls: vec![at.clone()],
     };
-    let certificate = fetch_text(&dialer, &at, &ask("/ca.crt")).await;
+    let certificate = fetch_text(&dialer, &at, &request("/ca.crt")).await;
     let (status, authority) = certificate.map_err(&silent)?;
     // The certificate of the cluster contains this name at every address, and each client that asks
     // for the name gets it.
@@ -90,10 +90,10 @@ pub(crate) async fn login(login: &LoginArgs) -> Result<(), Exit> {
 /// Returns the HTTP address, and the native ones among those that the user gave.
 async fn classify_addresses(
     dialer: &Dialer,
-    given: &[String],
+    addresses: &[String],
 ) -> Result<(String, Vec<String>), Exit> {
     let (mut http, mut native) = (Vec::new(), Vec::new());
-    for at in given {
+    for at in addresses {
         match is_native_port(dialer, at).await {
             true => native.push(at.clone()),
             false => http.push(at.clone()),
@@ -124,12 +124,12 @@ async fn classify_addresses(
     Err(Exit::new(code, failures.join("; ")))
 }
 
-/// The native addresses to save: the `given` ones or the one beside the HTTP address `at`, which may be those of a
+/// The native addresses to save: the `endpoints` ones or the one beside the HTTP address `at`, which may be those of a
 /// load balancer, and the servers' own if this machine reaches any of them.
 async fn endpoints_to_save(
     dialer: &Dialer,
     at: &str,
-    mut given: Vec<String>,
+    mut endpoints: Vec<String>,
     servers: &[Value],
 ) -> Vec<String> {
     let serving = servers
@@ -150,24 +150,24 @@ async fn endpoints_to_save(
         .ok()
         .as_ref()
         .and_then(Options::native_beside);
-    if let Some(beside) = beside.map(String::from).filter(|_| given.is_empty())
+    if let Some(beside) = beside.map(String::from).filter(|_| endpoints.is_empty())
         && is_native_port(dialer, &beside).await
     {
-        given.push(beside);
+        endpoints.push(beside);
     }
     for check in checks {
         if check.await.unwrap_or(false) {
-            given.retain(|at| !own.contains(at));
-            return [given, own].concat();
+            endpoints.retain(|at| !own.contains(at));
+            return [endpoints, own].concat();
         }
     }
-    if given.is_empty() {
+    if endpoints.is_empty() {
         eprintln!(
             "tenure: warning: no server's native port answers from here, so commands such as `tenure lock` will fail. Behind a load balancer, give both of its addresses: tenure login {at},HOST:PORT"
         );
         return own;
     }
-    given
+    endpoints
 }
 
 /// Removes the saved API key.

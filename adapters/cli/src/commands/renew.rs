@@ -86,8 +86,8 @@ pub(crate) async fn renew(renew: &RenewArgs) -> Result<(), Exit> {
         None => None,
         Some(Ttl::Lease(ttl)) => Some(ttl),
         Some(Ttl::None) => {
-            let why = "a renewal needs a ttl: release the lock, and take it again with --ttl none";
-            return Err(Exit::usage(why));
+            let message = "a renewal needs a ttl: release the lock, and take it again with --ttl none";
+            return Err(Exit::usage(message));
         }
     };
     if renew.trial.explain {
@@ -115,8 +115,8 @@ async fn convert(
     let wait = renew.wait.unwrap_or_default();
     let (fence, output) = (proof.fence, renew.view.output);
     if renew.trial.explain {
-        let ask = ClientRequest::Convert(proof.convert(parts, print::to_millis(wait)));
-        return print_dry_run(client, ask, output).await;
+        let request = ClientRequest::Convert(proof.convert(parts, print::to_millis(wait)));
+        return print_dry_run(client, request, output).await;
     }
     let converted = client.convert(proof, parts.clone(), wait).await;
     match converted.map_err(|error| lost_or_other_error(&error, not_acquired_error))? {

@@ -51,16 +51,16 @@ fn run_logged(serve: &ServeArgs) -> Result<(), Exit> {
     let notifier = Notifier::start()?;
     let added = notifier.add_webhook(&settings);
     added.map_err(Exit::with_subject(Code::Config, "notify"))?;
-    let mut patience = Duration::ZERO;
+    let mut bind_timeout = Duration::ZERO;
     loop {
         // Each start has its own runtime, which closes everything that the previous start had open.
         let observers = (parent.as_deref(), notifier.reporter());
-        let served = run_server_once(serve, &settings, banner.take(), observers, patience);
+        let served = run_server_once(serve, &settings, banner.take(), observers, bind_timeout);
         if standby::block_on(served)??.is_break() {
             return Ok(());
         }
         settings = settings.for_restart();
-        patience = REOPEN_TIMEOUT;
+        bind_timeout = REOPEN_TIMEOUT;
     }
 }
 
@@ -111,12 +111,12 @@ fn build_settings(serve: &ServeArgs) -> Result<(Settings, Option<String>), Exit>
         return Ok((settings, None));
     }
     if serve.restore.is_some() {
-        let what = "--restore needs --listen HOST:PORT and --data DIR, or --config FILE";
-        return Err(Exit::usage(what));
+        let hint = "--restore needs --listen HOST:PORT and --data DIR, or --config FILE";
+        return Err(Exit::usage(hint));
     }
     if !serve.dev {
-        let what = "add --dev for a development server, or --config FILE for a member of a cluster";
-        return Err(Exit::usage(what));
+        let hint = "add --dev for a development server, or --config FILE for a member of a cluster";
+        return Err(Exit::usage(hint));
     }
     let dev = DevCluster::from_args(serve);
     let Some(member) = serve.member else {
@@ -154,8 +154,8 @@ fn choose_token_key(
                      in another place, add --token-key FILE"
                 )));
             }
-            let what = "--join needs --token-key FILE: copy this file from another member";
-            Err(Exit::usage(what))
+            let message = "--join needs --token-key FILE: copy this file from another member";
+            Err(Exit::usage(message))
         }
         (None, _) => Ok(TokenKey::in_data_dir(data)),
     }
@@ -175,7 +175,7 @@ fn cluster_source(serve: &ServeArgs) -> Result<ClusterSource, Exit> {
     Ok(ClusterSource::Join(Join {
         addresses: serve.join.iter().map(Address::to_string).collect(),
         proof: match &serve.invite {
-            Some(said) => Some(read_invitation(said)?),
+            Some(invite) => Some(read_invitation(invite)?),
             None => file,
         },
     }))
@@ -183,13 +183,13 @@ fn cluster_source(serve: &ServeArgs) -> Result<ClusterSource, Exit> {
 
 /// An invitation, or `@` and a file that contains one. With a file, the list of processes does not
 /// show the secret.
-fn read_invitation(said: &str) -> Result<JoinCredential, Exit> {
-    if let Some(file) = said.strip_prefix('@') {
+fn read_invitation(argument: &str) -> Result<JoinCredential, Exit> {
+    if let Some(file) = argument.strip_prefix('@') {
         return Ok(JoinCredential::TokenFile(file.into()));
     }
-    let what = "--invite: not an invitation: `tenure member invite` prints one, tnr_…_…";
-    let invitation = Invitation::parse(said).map(JoinCredential::Invitation);
-    invitation.ok_or_else(|| Exit::usage(what))
+    let message = "--invite: not an invitation: `tenure member invite` prints one, tnr_…_…";
+    let invitation = Invitation::parse(argument).map(JoinCredential::Invitation);
+    invitation.ok_or_else(|| Exit::usage(message))
 }
 
 /// The next step for an operator who has founded a cluster.
@@ -213,18 +213,18 @@ fn no_tls_warning() -> String {
 }
 
 /// Runs one server until an operator or a signal stops it, or until its role changes. In the second
-/// case it continues: it is opened again at once. `patience` is how long its addresses may still be
+/// case it continues: it is opened again at once. `bind_timeout` is how long its addresses may still be
 /// in use.
 async fn run_server_once(
     serve: &ServeArgs,
     settings: &Settings,
     banner: Option<String>,
     (parent, reporter): (Option<&ParentProcess>, &Reporter),
-    patience: Duration,
+    bind_timeout: Duration,
 ) -> Result<ControlFlow<()>, Exit> {
     log::set_server_id(settings.member.node);
     let mut stop = StopSignals::listen()?;
-    let mut asked = std::pin::pin!(async {
+    let mut stop_request = std::pin::pin!(async {
         select! { biased;
             () = stop.recv() => {}
             () = ParentProcess::wait_until_gone(parent) => {}
@@ -232,8 +232,8 @@ async fn run_server_once(
         reporter.on_stopping();
     });
     let server = select! { biased;
-        started = start_server(settings, reporter, patience) => started.map_err(|error| start_error_to_exit(serve, error))?,
-        () = &mut asked => return Ok(ControlFlow::Break(())),
+        started = start_server(settings, reporter, bind_timeout) => started.map_err(|error| start_error_to_exit(serve, error))?,
+        () = &mut stop_request => return Ok(ControlFlow::Break(())),
     };
     log::set_server_id(server.id()); // a server that has just joined knows its number now
     match banner {
@@ -247,16 +247,16 @@ async fn run_server_once(
         *lock(&parent.counting) = Some(server.disk_counters());
     }
     let mut run = std::pin::pin!(server.run());
-    let (ended, was_asked) = select! { biased;
+    let (ended, was_stopped) = select! { biased;
         ended = &mut run => (ended, false),
-        () = &mut asked => {
+        () = &mut stop_request => {
             sender.stop().await;
             (run.await, true)
         }
     };
     match ended {
         Ok(()) => Ok(ControlFlow::Break(())),
-        Err(HostError::Halt(HaltReason::Role { .. })) if was_asked => Ok(ControlFlow::Break(())),
+        Err(HostError::Halt(HaltReason::Role { .. })) if was_stopped => Ok(ControlFlow::Break(())),
         Err(HostError::Halt(HaltReason::Role { epoch })) => {
             tracing::info!(%epoch, "the role of this server has changed: it restarts itself");
             reporter.on_starting();
@@ -269,9 +269,9 @@ async fn run_server_once(
 async fn start_server(
     settings: &Settings,
     reporter: &Reporter,
-    patience: Duration,
+    bind_timeout: Duration,
 ) -> Result<Server, StartError> {
-    let until = clock::now().plus(patience);
+    let until = clock::now().plus(bind_timeout);
     loop {
         match Server::start_reporting(settings, reporter).await {
             Err(StartError::Listen { .. }) if clock::now() < until => {

@@ -134,22 +134,22 @@ async fn print_items_hint(queue: &QueueArgs) -> Result<(), Exit> {
 
 /// Prints all pages of a zone's `sessions` or `tickets` that the parameters in `filter` select.
 async fn print_all_pages<const N: usize>(
-    what: &str,
+    resource: &str,
     filter: &str,
     view: &ViewArgs,
     head: [&'static str; N],
     row: impl Fn(&Value) -> [String; N],
 ) -> Result<(), Exit> {
-    let query = format!("{what}?limit={PAGE_MAX}&{filter}");
+    let query = format!("{resource}?limit={PAGE_MAX}&{filter}");
     let first = http::zone_path(&view.service, query.trim_end_matches('&'));
     let (mut path, mut table) = (first.clone(), TablePrinter::new(head));
     loop {
         let page = http::get(&view.service, &path).await?;
         match view.output {
             OutputFormat::Table => {
-                table.print_page(array_or_empty(&page[what]).iter().map(&row))?
+                table.print_page(array_or_empty(&page[resource]).iter().map(&row))?
             }
-            OutputFormat::Json => print_lines(array_or_empty(&page[what]))?,
+            OutputFormat::Json => print_lines(array_or_empty(&page[resource]))?,
         }
         let Some(cursor) = page["cursor"].as_str() else {
             return Ok(());

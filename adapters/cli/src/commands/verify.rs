@@ -76,8 +76,8 @@ pub(crate) async fn verify(verify: &VerifyArgs) -> Result<(), Exit> {
         None => "the lock is free".to_owned(),
     };
     let (name, fence) = (&verify.name, &verdict["fence"]);
-    let why = format!("{name} is not held under fence {fence}: {now}");
-    Err(Exit::refused(why))
+    let message = format!("{name} is not held under fence {fence}: {now}");
+    Err(Exit::refused(message))
 }
 
 pub(crate) async fn run_gate(gate: &GateArgs) -> Result<(), Exit> {

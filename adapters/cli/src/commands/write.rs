@@ -46,7 +46,7 @@ pub(crate) struct ObserveArgs {
 
 pub(crate) async fn write_metadata(write: &WriteArgs) -> Result<(), Exit> {
     let client = connect_client(&write.service)?;
-    let wanted = tenure_client::Write {
+    let request = tenure_client::Write {
         expect: write.if_version.map(Version::new),
         value: write.value.clone().map(Into::into),
         labels: write.labels.clone(),
@@ -54,7 +54,7 @@ pub(crate) async fn write_metadata(write: &WriteArgs) -> Result<(), Exit> {
         ..tenure_client::Write::on(write.name.clone())
     };
     if write.trial.explain {
-        let (write, proof) = (Box::new(wanted), None);
+        let (write, proof) = (Box::new(request), None);
         return print_dry_run(
             &client,
             ClientRequest::Write { write, proof },
@@ -62,7 +62,7 @@ pub(crate) async fn write_metadata(write: &WriteArgs) -> Result<(), Exit> {
         )
         .await;
     }
-    match client.write(wanted).await?.get() {
+    match client.write(request).await?.get() {
         0 => print_line("Removed: nothing is written on the lock."),
         version => print_line(format!("Written: version {version}.")),
     }
@@ -81,23 +81,23 @@ pub(crate) async fn observe_leader(observe: &ObserveArgs) -> Result<(), Exit> {
 }
 
 fn told(leader: Option<&Leader>, output: OutputFormat) -> String {
-    let said = leader.and_then(|leader| leader.value.as_deref());
+    let value = leader.and_then(|leader| leader.value.as_deref());
     match (leader, output) {
         (None, OutputFormat::Json) => "null".to_owned(),
         (None, OutputFormat::Table) => "no leader".to_owned(),
         (Some(leader), OutputFormat::Json) => json!({
             "fence": leader.fence.get(),
             "holder": json_text(&leader.holder),
-            "value": said.and_then(|said| str::from_utf8(said).ok()),
-            "value_hex": said.filter(|said| str::from_utf8(said).is_err()).map(to_hex),
+            "value": value.and_then(|value| str::from_utf8(value).ok()),
+            "value_hex": value.filter(|value| str::from_utf8(value).is_err()).map(to_hex),
         })
         .to_string(),
         (Some(leader), OutputFormat::Table) => {
-            let (holder, said) = (
+            let (holder, value) = (
                 safe_text(&leader.holder),
-                said.map(safe_text).unwrap_or_default(),
+                value.map(safe_text).unwrap_or_default(),
             );
-            let row = format!("{holder}   fence {}   {said}", leader.fence);
+            let row = format!("{holder}   fence {}   {value}", leader.fence);
             row.trim_end().to_owned()
         }
     }

@@ -38,12 +38,12 @@ pub(crate) fn connect_client(service: &ServiceArgs) -> Result<Client, Exit> {
 /// The options of a client of the service. Its tokens are bound to `key`, if there is one.
 pub(crate) fn client_options(service: &ServiceArgs, key: Option<&PrivateKey>) -> Options {
     // The trace of the process that started this one, if it passed one on.
-    let said = std::env::var(TRACEPARENT).unwrap_or_default();
+    let traceparent = std::env::var(TRACEPARENT).unwrap_or_default();
     let options = Options::new(service.endpoints())
         .patience(service.timeout())
         .refusals(service.patience.unwrap_or(REFUSED_TIMEOUT))
         .zone(service.zone.clone())
-        .trace(TraceId::of_traceparent(&said).unwrap_or_default());
+        .trace(TraceId::of_traceparent(&traceparent).unwrap_or_default());
     let options = credentials::apply_to_options(options);
     match key {
         Some(key) => options.key(key.clone()),

@@ -111,13 +111,13 @@ impl ClusterState {
         cluster: Option<ClusterId>,
         addresses: &[String],
     ) -> Result<Self, Exit> {
-        let asked = addresses.iter().cloned();
-        let asked: Vec<_> = asked
+        let tasks = addresses.iter().cloned();
+        let tasks: Vec<_> = tasks
             .map(|http| spawn(fetch_from_server(cluster, http)))
             .collect();
         let mut views = Vec::new();
         let mut problem = Exit::new(Code::NoService, "no server has reported its HTTP address");
-        for view in asked {
+        for view in tasks {
             match view.await {
                 Ok(Ok(view)) => views.push(view),
                 // A server's refusal says more than the silence of another.

@@ -36,11 +36,11 @@ struct Credentials {
 
 /// Chooses the identity of this process. With `root` it is an operator who can read the servers'
 /// token key. Otherwise it is the user of an API key, from the environment or from `tenure login`,
-/// if there is one. `said` has the addresses that the user gave.
-pub(crate) fn init(root: Option<&Path>, said: &[String]) -> Result<(), Exit> {
+/// if there is one. `explicit` has the addresses that the user gave.
+pub(crate) fn init(root: Option<&Path>, explicit: &[String]) -> Result<(), Exit> {
     let access = match root {
-        Some(root) => root_credentials(root, said)?,
-        None => user_credentials(said)?,
+        Some(root) => root_credentials(root, explicit)?,
+        None => user_credentials(explicit)?,
     };
     // A process uses one cluster, so the first call counts.
     drop(CREDENTIALS.set(access));
@@ -59,11 +59,11 @@ pub(crate) fn init_from_invitation(invitation: &str) {
     }
 }
 
-fn root_credentials(root: &Path, said: &[String]) -> Result<Credentials, Exit> {
+fn root_credentials(root: &Path, explicit: &[String]) -> Result<Credentials, Exit> {
     let about = Exit::with_subject(Code::Config, format!("--root {}", root.display()));
     let opened = RootAccess::open(root).and_then(|opened| {
         // The default endpoints may belong to another cluster.
-        match opened.are_members_denied && said.is_empty() {
+        match opened.are_members_denied && explicit.is_empty() {
             true => Err(RootError::MembersDenied),
             false => Ok(opened),
         }
@@ -80,16 +80,16 @@ fn root_credentials(root: &Path, said: &[String]) -> Result<Credentials, Exit> {
     })
 }
 
-fn user_credentials(said: &[String]) -> Result<Credentials, Exit> {
+fn user_credentials(explicit: &[String]) -> Result<Credentials, Exit> {
     // A value that is not text counts as a wrong key, and not as none.
-    let given = std::env::var_os(API_KEY).map(|key| key.to_string_lossy().into_owned());
-    let given = given
+    let env_key = std::env::var_os(API_KEY).map(|key| key.to_string_lossy().into_owned());
+    let env_key = env_key
         .as_deref()
         .map(trim_pasted)
         .filter(|key| !key.is_empty());
-    let file = given.and_then(|key| key.strip_prefix('@')).map(Path::new);
+    let file = env_key.and_then(|key| key.strip_prefix('@')).map(Path::new);
     let saved = SavedLogin::load().map_err(Exit::config)?;
-    let login = match given {
+    let login = match env_key {
         Some(key) => {
             let api_key = file.map_or_else(|| Ok(key.to_owned()), api_key_in);
             let api_key = api_key.map_err(Exit::with_subject(Code::Config, API_KEY))?;
@@ -104,7 +104,7 @@ fn user_credentials(said: &[String]) -> Result<Credentials, Exit> {
             let is_here = |at: &str| Address::parse(at).is_ok_and(|at| at.is_loopback());
             let is_for =
                 |login: &SavedLogin, at: &String| !is_here(at) || login.endpoints.contains(at);
-            match saved.filter(|login| said.iter().all(|at| is_for(login, at))) {
+            match saved.filter(|login| explicit.iter().all(|at| is_for(login, at))) {
                 Some(login) => login,
                 None => return Ok(Credentials::default()),
             }
@@ -171,9 +171,9 @@ pub(crate) fn dialer() -> &'static Dialer {
 
 /// The addresses of the servers for native clients: those that the user gave, or else the known
 /// ones.
-pub(crate) fn endpoints(said: &[String]) -> Vec<String> {
-    if !said.is_empty() {
-        return said.to_vec();
+pub(crate) fn endpoints(explicit: &[String]) -> Vec<String> {
+    if !explicit.is_empty() {
+        return explicit.to_vec();
     }
     match CREDENTIALS.get().map(|access| &access.endpoints) {
         Some(known) if !known.is_empty() => known.clone(),

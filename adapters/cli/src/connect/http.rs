@@ -39,12 +39,12 @@ pub(crate) fn zone_path(service: &ServiceArgs, path: &str) -> String {
 /// Sends a request to a server that answers, within the patience of the service.
 pub(crate) async fn send_request(
     service: &ServiceArgs,
-    ask: &HttpRequest<'_>,
+    request: &HttpRequest<'_>,
 ) -> Result<Value, Exit> {
     let until = clock::now().plus(service.timeout());
     let addresses = discover_addresses(service).await?;
     let addresses = sort_responsive_first(credentials::dialer(), &addresses, until).await;
-    send_with_failover(credentials::dialer(), &addresses, until, ask).await
+    send_with_failover(credentials::dialer(), &addresses, until, request).await
 }
 
 /// Reads a resource from a server that answers.
@@ -66,16 +66,16 @@ pub(crate) async fn post(
     send_request(service, &post).await
 }
 
-/// Reads a resource from the first of these servers that serves it, within `patience`.
+/// Reads a resource from the first of these servers that serves it, within `timeout`.
 pub(crate) async fn get_at(
     addresses: &[String],
-    patience: Duration,
+    timeout: Duration,
     path: &str,
 ) -> Result<Value, Exit> {
     send_with_failover(
         credentials::dialer(),
         addresses,
-        clock::now().plus(patience),
+        clock::now().plus(timeout),
         &HttpRequest::get(path),
     )
     .await
@@ -91,13 +91,13 @@ pub(crate) async fn download(
     let until = clock::now().plus(service.timeout());
     let addresses = discover_addresses(service).await?;
     let api_key = credentials::api_key();
-    let ask = HttpRequest {
+    let request = HttpRequest {
         api_key: api_key.as_deref(),
         ..HttpRequest::get(path)
     };
     let mut failures = Vec::new();
     for http in sort_responsive_first(credentials::dialer(), &addresses, until).await {
-        match download_from(&http, &ask, to).await {
+        match download_from(&http, &request, to).await {
             Ok(DownloadOutcome::File(written)) => return Ok(written),
             Ok(DownloadOutcome::Problem(status @ (429 | 500..), body)) => {
                 failures.push(format!(
@@ -129,11 +129,11 @@ enum DownloadOutcome {
 
 async fn download_from(
     http: &str,
-    ask: &HttpRequest<'_>,
+    request: &HttpRequest<'_>,
     to: &mut File,
 ) -> io::Result<DownloadOutcome> {
     let mut answer =
-        with_download_timeout(Download::start(credentials::dialer(), http, ask)).await?;
+        with_download_timeout(Download::start(credentials::dialer(), http, request)).await?;
     if answer.status() != 200 {
         let status = answer.status();
         return Ok(DownloadOutcome::Problem(
@@ -190,8 +190,8 @@ pub(crate) async fn read_config(service: &ServiceArgs, path: &str) -> Result<Val
 pub(crate) async fn discover_addresses(service: &ServiceArgs) -> Result<Vec<String>, Exit> {
     let endpoints = service.endpoints();
     let answers = probe::probe_until_answer(&endpoints).await;
-    let given = answers.iter().filter(|one| one.is_http);
-    let given: Vec<String> = given.map(|one| one.endpoint.clone()).collect();
+    let explicit = answers.iter().filter(|one| one.is_http);
+    let explicit: Vec<String> = explicit.map(|one| one.endpoint.clone()).collect();
     let first = answers
         .iter()
         .find_map(|one| Some((one, one.answer.as_ref().ok()?)));
@@ -200,7 +200,7 @@ pub(crate) async fn discover_addresses(service: &ServiceArgs) -> Result<Vec<Stri
             configured_addresses(servers),
             balancer_addresses(service, one),
         ),
-        None if !given.is_empty() => return Ok(given),
+        None if !explicit.is_empty() => return Ok(explicit),
         // A server may be starting, or slow.
         None => {
             let servers =
@@ -213,7 +213,7 @@ pub(crate) async fn discover_addresses(service: &ServiceArgs) -> Result<Vec<Stri
     };
     // Servers that have moved may report their old addresses until an operator corrects them.
     // With the usual ports, that for HTTP is one below the native endpoint.
-    let native = endpoints.iter().filter(|at| !given.contains(at));
+    let native = endpoints.iter().filter(|at| !explicit.contains(at));
     let usual = native.filter_map(|at| Address::parse(at).ok()?.below());
     let mut addresses: Vec<String> = Vec::new();
     for address in own
@@ -282,10 +282,10 @@ pub(crate) async fn sort_responsive_first(
     }
     drop(sender);
     let mut living = Vec::new();
-    let mut patience = until.since(clock::now()) / 2;
-    while let Some(Some(http)) = clock::timeout(patience, receiver.recv()).await {
+    let mut timeout = until.since(clock::now()) / 2;
+    while let Some(Some(http)) = clock::timeout(timeout, receiver.recv()).await {
         living.push(http);
-        patience = STRAGGLER_WAIT;
+        timeout = STRAGGLER_WAIT;
     }
     let mut sorted = addresses.to_vec();
     sorted.sort_by_key(|http| !living.contains(http));
@@ -299,24 +299,24 @@ async fn send_with_failover(
     dialer: &Dialer,
     addresses: &[String],
     until: HostTime,
-    ask: &HttpRequest<'_>,
+    request: &HttpRequest<'_>,
 ) -> Result<Value, Exit> {
     let traceparent = std::env::var(client::TRACEPARENT).ok();
     let api_key = credentials::api_key();
-    let ask = &HttpRequest {
+    let request = &HttpRequest {
         traceparent: traceparent.as_deref(),
         api_key: api_key.as_deref(),
-        ..*ask
+        ..*request
     };
     let (mut reason, mut silent) = (None, Vec::new());
     for (index, http) in addresses.iter().enumerate() {
         let left = until.since(clock::now());
         let is_last = index + 1 == addresses.len();
-        let patience = match ask.method {
+        let timeout = match request.method {
             "GET" if !is_last => left / 2,
             _ => left,
         };
-        match clock::timeout(patience, send_to_host(dialer, http, ask)).await {
+        match clock::timeout(timeout, send_to_host(dialer, http, request)).await {
             Some(Ok((200, body))) => return Ok(body),
             Some(Ok((status, body))) => {
                 let refused = problem_to_exit(status, &body);
@@ -325,10 +325,10 @@ async fn send_with_failover(
                 }
                 reason.get_or_insert(refused.message);
             }
-            Some(Err(error)) if is_answer_lost(&error) && !can_repeat(ask) => {
+            Some(Err(error)) if is_answer_lost(&error) && !can_repeat(request) => {
                 return Err(in_doubt_error(http, error));
             }
-            None if !left.is_zero() && !can_repeat(ask) => {
+            None if !left.is_zero() && !can_repeat(request) => {
                 return Err(in_doubt_error(http, "no answer in time"));
             }
             Some(Err(error)) => silent.push(format!("{http}: {error}")),
@@ -351,15 +351,15 @@ async fn send_with_failover(
 }
 
 /// Whether a request may be sent again although a server may have executed it.
-fn can_repeat(ask: &HttpRequest<'_>) -> bool {
-    let is_harmless = ask.path.ends_with(":verify") || ask.path.ends_with(":transfer-leader");
-    ask.method == "GET" || is_harmless || ask.expect.is_some()
+fn can_repeat(request: &HttpRequest<'_>) -> bool {
+    let is_harmless = request.path.ends_with(":verify") || request.path.ends_with(":transfer-leader");
+    request.method == "GET" || is_harmless || request.expect.is_some()
 }
 
 /// The error for a change that got no answer from the server at `http`.
-fn in_doubt_error(http: &str, why: impl fmt::Display) -> Exit {
+fn in_doubt_error(http: &str, reason: impl fmt::Display) -> Exit {
     let advice = "the change may have been made: see `tenure config history` before you repeat it";
-    Exit::new(Code::NoService, format!("{advice}. {http}: {why}"))
+    Exit::new(Code::NoService, format!("{advice}. {http}: {reason}"))
 }
 
 fn problem_to_exit(status: u16, problem: &Value) -> Exit {
@@ -417,18 +417,18 @@ mod tests {
             (post("/v1/locks/a:verify", None), None),
             (HttpRequest::get("/v1/config"), None),
         ];
-        for (ask, expected) in cases {
+        for (request, expected) in cases {
             let answer = block_on(async move {
                 let addresses = [
                     spawn_mock_server("HTTP").await,
                     spawn_mock_server(SERVED).await,
                 ];
                 let until = clock::now().plus(Duration::from_secs(60));
-                send_with_failover(&Dialer::PLAIN, &addresses, until, &ask).await
+                send_with_failover(&Dialer::PLAIN, &addresses, until, &request).await
             });
             let failed = answer.expect("there is a runtime").err();
             let code = failed.as_ref().map(|exit| exit.code);
-            assert_eq!(code, expected, "{ask:?}: {failed:?}");
+            assert_eq!(code, expected, "{request:?}: {failed:?}");
         }
     }
 

@@ -40,10 +40,10 @@ pub(crate) struct EndpointAnswer {
 /// Asks all endpoints at once for the servers of the cluster. A server without a leader answers
 /// too.
 pub(crate) async fn probe_all(endpoints: &[String]) -> Vec<EndpointAnswer> {
-    let ask = |endpoint: &String| spawn(probe_endpoint(endpoint.clone()));
-    let asked: Vec<_> = endpoints.iter().map(ask).collect();
-    let mut all = Vec::with_capacity(asked.len());
-    for one in asked {
+    let start_probe = |endpoint: &String| spawn(probe_endpoint(endpoint.clone()));
+    let tasks: Vec<_> = endpoints.iter().map(start_probe).collect();
+    let mut all = Vec::with_capacity(tasks.len());
+    for one in tasks {
         all.extend(one.await);
     }
     all
@@ -83,24 +83,24 @@ pub(crate) async fn probe_until_answer(endpoints: &[String]) -> Vec<EndpointAnsw
 }
 
 async fn probe_endpoint(endpoint: String) -> EndpointAnswer {
-    let given = probe_port(endpoint).await;
-    let http = Address::parse(&given.endpoint)
+    let direct = probe_port(endpoint).await;
+    let http = Address::parse(&direct.endpoint)
         .ok()
-        .filter(|_| given.is_http);
+        .filter(|_| direct.is_http);
     let Some(native) = http.as_ref().and_then(Options::native_beside) else {
-        return given;
+        return direct;
     };
     let beside = probe_port(native.to_string()).await;
-    let explained = |why| {
+    let explained = |reason| {
         format!(
-            "is a port for HTTP, and the native port is not {native} ({why}): set --endpoints or TENURE_ENDPOINTS to the native address"
+            "is a port for HTTP, and the native port is not {native} ({reason}): set --endpoints or TENURE_ENDPOINTS to the native address"
         )
     };
     EndpointAnswer {
         answer: beside.answer.map_err(explained),
         cluster: beside.cluster,
         lacks_credentials: beside.lacks_credentials,
-        ..given
+        ..direct
     }
 }
 
@@ -167,7 +167,7 @@ enum Greeting {
 async fn read_greeting(mut stream: Stream) -> Greeting {
     const ALERT: u8 = 21; // RFC 8446, section 5.1
     let is_plain = stream.peer_identity().user() == AuthenticatedUser::Local;
-    let asked = async {
+    let greeting = async {
         let mut probe = BytesMut::from(&Options::PORT_PROBE[..]);
         stream.write_all(&mut probe).await.ok()?;
         let mut input = BytesMut::new();
@@ -176,8 +176,8 @@ async fn read_greeting(mut stream: Stream) -> Greeting {
             return Some(Greeting::WantsTls);
         }
         if input.starts_with(b"HTTP/") {
-            let wants_tls = String::from_utf8_lossy(&input).contains("this port uses TLS");
-            return Some(if wants_tls {
+            let requires_tls = String::from_utf8_lossy(&input).contains("this port uses TLS");
+            return Some(if requires_tls {
                 Greeting::WantsTls
             } else {
                 Greeting::Http
@@ -186,8 +186,8 @@ async fn read_greeting(mut stream: Stream) -> Greeting {
         let cluster = read_hello(&mut stream, &mut input).await;
         cluster.map(Greeting::Hello)
     };
-    let asked = clock::timeout(TIMEOUT, asked).await;
-    asked.flatten().unwrap_or(Greeting::Unknown)
+    let greeting = clock::timeout(TIMEOUT, greeting).await;
+    greeting.flatten().unwrap_or(Greeting::Unknown)
 }
 
 async fn read_hello(stream: &mut Stream, input: &mut BytesMut) -> Option<ClusterId> {
@@ -249,7 +249,7 @@ fn format_failures(endpoints: &[String], answers: &[EndpointAnswer]) -> String {
         return format!("no server listens at {endpoints}. {advice}");
     }
     let each = answers.iter().map(|one| {
-        let said = match &one.answer {
+        let status = match &one.answer {
             Err(error) => error.clone(),
             Ok(servers) => match servers.servers.iter().find(|server| server.leader) {
                 Some(leader) => format!("answers now, and server {} is the leader", leader.node),
@@ -258,7 +258,7 @@ fn format_failures(endpoints: &[String], answers: &[EndpointAnswer]) -> String {
                 }
             },
         };
-        format!("{} {said}", one.endpoint)
+        format!("{} {status}", one.endpoint)
     });
     join_with(each, "; ")
 }

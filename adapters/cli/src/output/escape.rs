@@ -4,21 +4,21 @@
 use std::fmt::Write as _;
 use tenure_core::base::values::mark_invisible_chars;
 
-/// The text with escapes for all such characters, except those in `kept`.
-pub(crate) fn escape(text: &str, kept: &[char]) -> String {
-    let mut shown = String::with_capacity(text.len());
+/// The text with escapes for all such characters, except those in `allowed`.
+pub(crate) fn escape(text: &str, allowed: &[char]) -> String {
+    let mut escaped = String::with_capacity(text.len());
     for (letter, is_invisible) in mark_invisible_chars(text) {
         match letter {
-            _ if !is_invisible || kept.contains(&letter) => shown.push(letter),
-            '\n' => shown.push_str("\\n"),
+            _ if !is_invisible || allowed.contains(&letter) => escaped.push(letter),
+            '\n' => escaped.push_str("\\n"),
             _ => {
                 for unit in letter.encode_utf16(&mut [0; 2]) {
-                    write!(shown, "\\u{unit:04x}").expect("a string grows");
+                    write!(escaped, "\\u{unit:04x}").expect("a string grows");
                 }
             }
         }
     }
-    shown
+    escaped
 }
 
 #[cfg(test)]
@@ -28,9 +28,9 @@ mod tests {
     #[test]
     fn hidden_characters_are_escaped_as_in_json() {
         let text = "a\n\u{1b}\u{a0}\u{200b}\u{202e}b\u{200d}\u{e0041}";
-        let shown = escape(text, &[]);
-        assert_eq!(shown, r"a\n\u001b\u00a0\u200b\u202eb\u200d\udb40\udc41");
-        let read = serde_json::from_str::<String>(&format!("\"{shown}\""));
+        let escaped = escape(text, &[]);
+        assert_eq!(escaped, r"a\n\u001b\u00a0\u200b\u202eb\u200d\udb40\udc41");
+        let read = serde_json::from_str::<String>(&format!("\"{escaped}\""));
         assert_eq!(read.expect("it is JSON"), text);
         assert_eq!(escape("a\n\r", &['\n']), "a\n\\u000d");
     }

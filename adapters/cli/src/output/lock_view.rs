@@ -46,8 +46,8 @@ pub(crate) fn format_lines(view: &LockView) -> Vec<String> {
         )
     }));
     lines.extend((1..).zip(&view.waiters).map(waiter_line));
-    let shown = u64::try_from(view.waiters.len()).unwrap_or(u64::MAX);
-    if let more @ 1.. = view.waiting.saturating_sub(shown) {
+    let listed = u64::try_from(view.waiters.len()).unwrap_or(u64::MAX);
+    if let more @ 1.. = view.waiting.saturating_sub(listed) {
         lines.push(format!("  and {more} more waiting"));
     }
     lines.extend(view.card.iter().flat_map(metadata_lines));
@@ -66,8 +66,8 @@ pub(crate) fn other_locks_line(others: &[Key]) -> Option<String> {
 }
 
 /// The line that says that a list is incomplete.
-pub(crate) fn truncated_list_line(shown: usize) -> String {
-    format!("  and perhaps more: only {shown} are shown")
+pub(crate) fn truncated_list_line(listed: usize) -> String {
+    format!("  and perhaps more: only {listed} are shown")
 }
 
 fn format_holder_count(holders: &[HolderView]) -> String {
@@ -94,28 +94,28 @@ fn format_mode_or_permits(view: &LockView) -> String {
 /// One of several holders is shown with its fence.
 fn holder_line(holder: &HolderView, is_one_of_many: bool) -> String {
     let mut line = format!("  held by   {}", safe_text(&holder.holder));
-    let mut say = |words: String| line += &format!("   {words}");
+    let mut append = |words: String| line += &format!("   {words}");
     if is_one_of_many {
-        say(format!(
+        append(format!(
             "{}   fence {}",
             format_mode(holder.mode),
             holder.fence
         ));
     }
-    say(format!("{} ago", format_duration(holder.held_ms)));
+    append(format!("{} ago", format_duration(holder.held_ms)));
     if let Some(left) = holder.remaining_ms {
-        say(format!("{} left", format_duration(left)));
+        append(format!("{} left", format_duration(left)));
     }
     if let Some(left) = holder.revoked_ms {
-        say(format!("revoked, ends in {}", format_duration(left)));
+        append(format!("revoked, ends in {}", format_duration(left)));
     }
     if let Some(session) = holder.session {
-        say(format!("session {}", session.to_hex()));
+        append(format!("session {}", session.to_hex()));
     }
     line
 }
 
-fn waiter_line((place, waiter): (u64, &WaiterView)) -> String {
+fn waiter_line((position, waiter): (u64, &WaiterView)) -> String {
     let (holder_name, since) = (
         safe_text(&waiter.holder),
         format_duration(waiter.waiting_ms),
@@ -124,21 +124,21 @@ fn waiter_line((place, waiter): (u64, &WaiterView)) -> String {
         0 => String::new(),
         priority => format!("   priority {priority}"),
     };
-    let (place, ticket) = (format_ordinal(place), waiter.ticket);
-    format!("  {place:<7}   {holder_name}   waiting {since}{priority}   ticket {ticket}")
+    let (position, ticket) = (format_ordinal(position), waiter.ticket);
+    format!("  {position:<7}   {holder_name}   waiting {since}{priority}   ticket {ticket}")
 }
 
 /// The value, labels and taints of a lock, and its gate.
-fn metadata_lines(card: &MetadataView) -> impl Iterator<Item = String> {
-    let written = format!("  written   {}", safe_text(&card.value));
+fn metadata_lines(metadata: &MetadataView) -> impl Iterator<Item = String> {
+    let written = format!("  written   {}", safe_text(&metadata.value));
     let mut written = written.trim_end().to_owned();
-    for (name, tags) in [("labels", &card.labels), ("taints", &card.taints)] {
+    for (name, tags) in [("labels", &metadata.labels), ("taints", &metadata.taints)] {
         if !tags.is_empty() {
             written += &format!("   {name} {}", safe_text(tags.to_string()));
         }
     }
-    let written = (card.version > Version::default()).then_some(written);
-    let gate = (card.gate > Fence::default()).then(|| format!("  gate      fence {}", card.gate));
+    let written = (metadata.version > Version::default()).then_some(written);
+    let gate = (metadata.gate > Fence::default()).then(|| format!("  gate      fence {}", metadata.gate));
     written.into_iter().chain(gate)
 }
 
@@ -200,26 +200,26 @@ pub(crate) fn to_json(view: &LockView) -> Value {
         });
         add_mode_to_json(value, lost.mode)
     };
-    let card = |card: &MetadataView| {
+    let metadata = |metadata: &MetadataView| {
         json!({
-            "version": card.version.to_string(),
-            "value": str::from_utf8(&card.value).ok(),
-            "value_hex": str::from_utf8(&card.value).is_err().then(|| to_hex(&card.value)),
-            "fence": card.fence.get(),
-            "labels": card.labels.to_string(),
-            "taints": card.taints.to_string(),
+            "version": metadata.version.to_string(),
+            "value": str::from_utf8(&metadata.value).ok(),
+            "value_hex": str::from_utf8(&metadata.value).is_err().then(|| to_hex(&metadata.value)),
+            "fence": metadata.fence.get(),
+            "labels": metadata.labels.to_string(),
+            "taints": metadata.taints.to_string(),
         })
     };
     let written = view.card.as_ref();
-    let written = written.filter(|card| card.version > Version::default());
-    let gate = view.card.as_ref().map(|card| card.gate.get());
+    let written = written.filter(|metadata| metadata.version > Version::default());
+    let gate = view.card.as_ref().map(|metadata| metadata.gate.get());
     json!({
         "lock": view.key.to_string(),
         "holders": view.holders.iter().map(holder).collect::<Vec<_>>(),
         "lost": view.delays.iter().map(lost).collect::<Vec<_>>(),
         "waiters": view.waiters.iter().map(waiter).collect::<Vec<_>>(),
         "waiting": view.waiting,
-        "written": written.map(card),
+        "written": written.map(metadata),
         "gate": gate.filter(|gate| *gate > 0),
     })
 }

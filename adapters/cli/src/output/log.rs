@@ -46,8 +46,8 @@ static IS_QUIET: AtomicBool = AtomicBool::new(false);
 ///
 /// The variable is invalid, or the system can start no thread for the log.
 pub(crate) fn init(format: LogFormat, default: &str) -> Result<(), Exit> {
-    let said = std::env::var_os(filter::VARIABLE).unwrap_or_default();
-    let filter = filter::parse(&said.to_string_lossy(), default);
+    let spec = std::env::var_os(filter::VARIABLE).unwrap_or_default();
+    let filter = filter::parse(&spec.to_string_lossy(), default);
     let filter = filter.map_err(Exit::usage)?;
     stderr_writer::start_thread(dropped_lines_message)?;
     std::panic::set_hook(Box::new(on_panic));

@@ -43,12 +43,12 @@ pub(crate) fn print_grant(
         format!("   for {}", format_duration(ttl))
     });
     let first = format!("{}   {mode}   fence {fence}{ends}", format_lock_name(name));
-    let said = std::iter::once(first).chain(other_lock_names(&grant.parts));
+    let lines = std::iter::once(first).chain(other_lock_names(&grant.parts));
     if std::io::stdout().is_terminal() {
-        return print_lines(said.chain([format!("  token   {token}")]));
+        return print_lines(lines.chain([format!("  token   {token}")]));
     }
     // This allows `T=$(tenure acquire …)`.
-    said.for_each(|text| eprintln!("{text}"));
+    lines.for_each(|text| eprintln!("{text}"));
     print_line(token)
 }
 
@@ -172,8 +172,8 @@ pub(crate) fn print_explanation(
         print_line(json)?;
     }
     if let Some(no) = no {
-        let why = format!("it would be refused: {}{}", no.text, format_holders(by));
-        return Err(Exit::refused(why));
+        let message = format!("it would be refused: {}{}", no.text, format_holders(by));
+        return Err(Exit::refused(message));
     }
     if output == OutputFormat::Json {
         return Ok(());
@@ -191,8 +191,8 @@ pub(crate) fn print_explanation(
         }
         Explained::Do { .. } => "The request would succeed, and end this grant:".to_owned(),
         Explained::Wait { position, .. } => {
-            let place = format_ordinal(*position);
-            format!("The claim would wait, as the {place} in the queue.")
+            let ordinal = format_ordinal(*position);
+            format!("The claim would wait, as the {ordinal} in the queue.")
         }
         Explained::Fail(no) => no.text.clone(),
     })?;
@@ -234,13 +234,13 @@ pub(crate) fn print_forced_grant(
     print_lines(lock_view::other_locks_line(others))?;
     if !forced.hard {
         let left = remaining_ms.unwrap_or_default();
-        let why = match left > after_ms.unwrap_or_default() {
+        let note = match left > after_ms.unwrap_or_default() {
             true => " (its current lease lasts that long)",
             false => "",
         };
         let left = format_rounded_up(left);
         return print_line(format!(
-            "  it ends in {left}, or when its holder releases it{why}"
+            "  it ends in {left}, or when its holder releases it{note}"
         ));
     }
     let until = remaining_ms.map(|left| format!("for up to {}", format_rounded_up(left)));
@@ -360,15 +360,15 @@ pub(crate) fn format_rounded_up(millis: u64) -> String {
     format_duration(millis.next_multiple_of(unit))
 }
 
-pub(crate) fn format_ordinal(place: u64) -> String {
-    let ending = match (place % 10, place % 100) {
+pub(crate) fn format_ordinal(position: u64) -> String {
+    let ending = match (position % 10, position % 100) {
         (_, 11..=13) => "th",
         (1, _) => "st",
         (2, _) => "nd",
         (3, _) => "rd",
         _ => "th",
     };
-    format!("{place}{ending}")
+    format!("{position}{ending}")
 }
 
 /// Prints one line. If the reader has closed the pipe (`tenure ls | head`), the command ends like
@@ -440,10 +440,10 @@ mod tests {
             [format_duration, format_rounded_up].map(|it| it(almost_a_year)),
             ["364 d", "365 d"]
         );
-        let places: Vec<String> = [1, 2, 3, 4, 11, 12, 13, 21, 112].map(format_ordinal).into();
-        let wanted = [
+        let ordinals: Vec<String> = [1, 2, 3, 4, 11, 12, 13, 21, 112].map(format_ordinal).into();
+        let expected = [
             "1st", "2nd", "3rd", "4th", "11th", "12th", "13th", "21st", "112th",
         ];
-        assert_eq!(places, wanted);
+        assert_eq!(ordinals, expected);
     }
 }

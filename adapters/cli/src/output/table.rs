@@ -95,8 +95,8 @@ pub(crate) fn truncate_to_width(text: &str, width: usize) -> String {
         left = left.saturating_sub(needed);
         fits
     };
-    let kept: String = text.chars().take_while(fits).collect();
-    if width == 0 { kept } else { kept + "…" }
+    let prefix: String = text.chars().take_while(fits).collect();
+    if width == 0 { prefix } else { prefix + "…" }
 }
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -110,7 +110,7 @@ pub(crate) enum TextColor {
 
 /// Colours a text if standard output is a terminal and `NO_COLOR` is not set.
 pub(crate) fn colorize(text: &str, tone: TextColor) -> String {
-    let is_plain = std::env::var_os("NO_COLOR").is_some_and(|said| !said.is_empty());
+    let is_plain = std::env::var_os("NO_COLOR").is_some_and(|value| !value.is_empty());
     if is_plain || !std::io::stdout().is_terminal() {
         return text.to_owned();
     }
@@ -138,12 +138,12 @@ mod tests {
         let row = |cells: [&str; 3]| cells.map(str::to_owned);
         let mut table = example_table(None);
         let rows = [row(["a", "20 s", "ann"]), row(["倉庫/7", "-", "bob"])];
-        let wanted = [
+        let expected = [
             "LOCK    LEFT  HOLDER",
             "a       20 s  ann",
             "倉庫/7  -     bob",
         ];
-        assert_eq!(table.format_rows(&rows), wanted);
+        assert_eq!(table.format_rows(&rows), expected);
         let next = [row(["a/longer/name", "1 s", ""])];
         assert_eq!(table.format_rows(&next), ["a/longer/name  1 s"]);
         let endless = "x".repeat(200);
@@ -155,8 +155,8 @@ mod tests {
     #[test]
     fn lines_end_where_the_terminal_does() {
         let rows = [["deploy/prod", "20 s", "alice@host-7"].map(str::to_owned)];
-        let wanted = ["LOCK       LEFT  …", "deploy/p…  20 s  …"];
-        assert_eq!(example_table(Some(18)).format_rows(&rows), wanted);
+        let expected = ["LOCK       LEFT  …", "deploy/p…  20 s  …"];
+        assert_eq!(example_table(Some(18)).format_rows(&rows), expected);
         assert_eq!(truncate_to_width("倉庫", 3), "倉…");
         assert_eq!(truncate_to_width("fits", 4), "fits");
         assert_eq!(truncate_to_width("no", 0), "");

@@ -6,9 +6,9 @@ use crate::runner::assert_fails;
 use serde_json::Value;
 
 fn remaining_ms(service: &Service, lock: &str) -> Option<u64> {
-    let shown = service.run_ok(&["show", lock, "-o", "json"]);
-    let shown: Value = serde_json::from_str(&shown).expect("it is JSON");
-    shown["holders"][0]["remaining_ms"].as_u64()
+    let view = service.run_ok(&["show", lock, "-o", "json"]);
+    let view: Value = serde_json::from_str(&view).expect("it is JSON");
+    view["holders"][0]["remaining_ms"].as_u64()
 }
 
 #[test]

@@ -40,11 +40,11 @@ fn a_set_of_pairs_is_a_lock_like_any() {
     );
     let token = service.acquire(&[typed, "--holder", "ann"]);
     let (fence, _) = token.split_once('.').expect("the fence is first");
-    let shown = service.run_ok(&["show", typed]);
+    let view = service.run_ok(&["show", typed]);
     let first = format!("{name}   exclusive   fence {fence}\n");
     assert!(
-        shown.starts_with(&first) && shown.contains("ann"),
-        "{shown}"
+        view.starts_with(&first) && view.contains("ann"),
+        "{view}"
     );
     let listed = service.run_ok(&["ls"]);
     let row = listed.lines().nth(1).expect("the lock is there");
@@ -71,8 +71,8 @@ fn a_set_of_pairs_is_a_lock_like_any() {
         service.run_ok(&["release", name, "--token", &token]),
         "Released.\n"
     );
-    let said = service.run_ok(&["lock", typed, "--", "sh", "-c", "echo \"$LOCK_NAME\""]);
-    assert_eq!(said, format!("{name}\n"));
+    let stdout = service.run_ok(&["lock", typed, "--", "sh", "-c", "echo \"$LOCK_NAME\""]);
+    assert_eq!(stdout, format!("{name}\n"));
 
     let half = service.run(&["show", r#"{shop="perth""#]);
     assert_eq!(half.status.code(), Some(2));
@@ -147,8 +147,8 @@ fn a_pool_is_shared_by_permits_and_grows() {
         "Capacity: 4 permits.\n"
     );
     service.run_ok(&["acquire", "pool", "--permits", "2/4"]);
-    let shown = service.run_ok(&["show", "pool"]);
-    assert!(shown.starts_with("pool   4 of 4   2 holders\n"), "{shown}");
+    let view = service.run_ok(&["show", "pool"]);
+    assert!(view.starts_with("pool   4 of 4   2 holders\n"), "{view}");
     let holder = &service.json(&["show", "pool"])["holders"][0];
     assert_eq!(
         (&holder["permits"], &holder["capacity"]),

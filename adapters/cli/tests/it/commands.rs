@@ -83,10 +83,10 @@ pub(crate) fn token_of(printed: &str) -> String {
 }
 
 /// Waits until the condition is true.
-pub(crate) fn wait_until(what: &str, is_so: impl Fn() -> bool) {
+pub(crate) fn wait_until(label: &str, is_so: impl Fn() -> bool) {
     let began = Instant::now();
     while !is_so() {
-        assert!(began.elapsed() < Duration::from_secs(30), "never: {what}");
+        assert!(began.elapsed() < Duration::from_secs(30), "never: {label}");
         std::thread::sleep(Duration::from_millis(5));
     }
 }
@@ -97,8 +97,8 @@ fn in_a_pipe_a_token_is_alone() {
     let service = Service::start();
     let taken = service.run(&["acquire", "job"]);
     let token = String::from_utf8(taken.stdout).expect("it is text");
-    let told = String::from_utf8_lossy(&taken.stderr);
-    assert!(told.starts_with("job   exclusive   fence "), "{told}");
+    let stderr = String::from_utf8_lossy(&taken.stderr);
+    assert!(stderr.starts_with("job   exclusive   fence "), "{stderr}");
     let release = ["release", "job", "--token", token.trim_end()];
     assert_eq!(service.run_ok(&release), "Released.\n");
 }
@@ -122,17 +122,17 @@ fn a_lock_is_taken_shown_listed_and_given_back() {
     let words = ["acquire", "deploy/prod", "--holder", "alice", "-o", "json"];
     let token = token_of(&service.run_ok(&words));
 
-    let shown = service.run_ok(&["show", "deploy/prod"]);
+    let view = service.run_ok(&["show", "deploy/prod"]);
     assert!(
-        shown.starts_with("deploy/prod   exclusive   fence "),
-        "{shown}"
+        view.starts_with("deploy/prod   exclusive   fence "),
+        "{view}"
     );
-    assert!(shown.contains("held by   alice"), "{shown}");
+    assert!(view.contains("held by   alice"), "{view}");
     for words in [&["show", "deploy/prod", "--stale"][..], &["ls", "--stale"]] {
         let stale = service.run(words);
-        let (said, warned) = (stale.stdout, stale.stderr);
+        let (stdout, warned) = (stale.stdout, stale.stderr);
         assert!(
-            String::from_utf8_lossy(&said).contains("alice"),
+            String::from_utf8_lossy(&stdout).contains("alice"),
             "{words:?}"
         );
         assert!(String::from_utf8_lossy(&warned).contains("it may be outdated"));
@@ -183,9 +183,9 @@ fn a_lock_is_handed_on() {
         command.stdout(Stdio::piped()).spawn().expect("it runs")
     };
     let waiting = |count| {
-        let shown = service.run_ok(&["show", "leader", "-o", "json"]);
-        let shown: serde_json::Value = serde_json::from_str(&shown).expect("it is JSON");
-        let waiters = shown["waiters"].as_array().expect("a list").clone();
+        let view = service.run_ok(&["show", "leader", "-o", "json"]);
+        let view: serde_json::Value = serde_json::from_str(&view).expect("it is JSON");
+        let waiters = view["waiters"].as_array().expect("a list").clone();
         (waiters.len() == count).then_some(waiters)
     };
     let mut bob = waits("bob");
@@ -194,8 +194,8 @@ fn a_lock_is_handed_on() {
     wait_until("web-2 waits", || waiting(2).is_some());
     let waiters = waiting(2).expect("they wait on");
     let ticket = waiters[1]["ticket"].as_str().expect("it has one");
-    let shown = service.run_ok(&["show", "leader"]);
-    assert!(shown.contains(&format!("ticket {ticket}")), "{shown}");
+    let view = service.run_ok(&["show", "leader"]);
+    assert!(view.contains(&format!("ticket {ticket}")), "{view}");
     let hand = ["release", "leader", "--token", &token, "--to"];
     let refused = service.run(&[&hand[..], &["7"]].concat());
     assert_fails(&refused, 1, &["there is no such ticket"]);
@@ -221,19 +221,19 @@ fn what_became_of_a_lock_is_told() {
     let service = Service::start();
     let words = ["acquire", "a", "--holder", "alice", "-o", "json"];
     service.run_ok(&words);
-    let shown = service.run_ok(&["show", "a", "-o", "json"]);
-    let shown: serde_json::Value = serde_json::from_str(&shown).expect("it is JSON");
-    let fence = shown["holders"][0]["fence"].to_string();
+    let view = service.run_ok(&["show", "a", "-o", "json"]);
+    let view: serde_json::Value = serde_json::from_str(&view).expect("it is JSON");
+    let fence = view["holders"][0]["fence"].to_string();
     let mut command = service.command(&["watch", "--since", "0"]);
     let mut follows = command.stdout(Stdio::piped()).spawn().expect("it runs");
-    let told = follows.stdout.take().expect("it is piped");
-    let mut told = BufReader::new(told).lines().map_while(Result::ok);
-    let first = told.nth(1).expect("after the head it tells what was");
+    let lines = follows.stdout.take().expect("it is piped");
+    let mut lines = BufReader::new(lines).lines().map_while(Result::ok);
+    let first = lines.nth(1).expect("after the head it tells what was");
     assert!(first.contains("  granted  a "), "{first}");
     let unlock = ["force-unlock", "a", "--fence", &fence];
     let cause = ["--by", "olga", "--reason", "its host is gone"];
     service.run_ok(&[&unlock[..], &cause].concat());
-    let next = told.next().expect("it tells what happens");
+    let next = lines.next().expect("it tells what happens");
     assert!(next.contains("  forced   a "), "{next}");
     assert!(next.ends_with("  olga: its host is gone"), "{next}");
     follows.kill().expect("it goes on");
@@ -271,8 +271,8 @@ fn invalid_arguments_change_nothing() {
 #[test]
 fn an_operator_reads_changes_and_reads_again() {
     let service = Service::start();
-    let shown = service.run_ok(&["config", "show"]);
-    assert!(shown.contains("change 0 "), "{shown}");
+    let config = service.run_ok(&["config", "show"]);
+    assert!(config.contains("change 0 "), "{config}");
     let members = service.run_ok(&["member", "ls"]);
     assert!(members.contains("\n1   leads  voter "), "{members}");
 
@@ -299,10 +299,10 @@ fn an_operator_reads_changes_and_reads_again() {
         lines[1].contains(&format!("{}@", user.trim_end())),
         "{history}"
     );
-    let shown = service.run_ok(&["config", "show", "-o", "json"]);
-    let shown: serde_json::Value = serde_json::from_str(&shown).expect("it is JSON");
-    assert_eq!(shown["members"][0]["location"], "au.perth");
-    assert_eq!(shown["zones"][1]["locks"], 100);
+    let config = service.run_ok(&["config", "show", "-o", "json"]);
+    let config: serde_json::Value = serde_json::from_str(&config).expect("it is JSON");
+    assert_eq!(config["members"][0]["location"], "au.perth");
+    assert_eq!(config["zones"][1]["locks"], 100);
     service.run_ok(&["zone", "default", "state=frozen"]);
     assert!(service.run_ok(&["config", "show"]).contains("frozen"));
     let refused = service.run(&["acquire", "job", "--wait", "1m"]);
@@ -347,13 +347,13 @@ fn a_leader_transfer_names_the_leader() {
         folder,
     };
     for to in ["2", "3", "1"] {
-        let said = service.run_ok(&["member", "transfer", to]);
-        assert_eq!(said, format!("Server {to} leads.\n"));
+        let stdout = service.run_ok(&["member", "transfer", to]);
+        assert_eq!(stdout, format!("Server {to} leads.\n"));
     }
-    let said = service.run_ok(&["member", "transfer"]);
+    let stdout = service.run_ok(&["member", "transfer"]);
     assert!(
-        ["Server 2 leads.\n", "Server 3 leads.\n"].contains(&&*said),
-        "{said}"
+        ["Server 2 leads.\n", "Server 3 leads.\n"].contains(&&*stdout),
+        "{stdout}"
     );
     let refused = service.run(&["member", "transfer", "9"]);
     assert_fails(&refused, 2, &["expected the id of a member"]);
@@ -388,11 +388,11 @@ fn a_command_runs_under_its_lock_and_its_status_passes_through() {
     let script = "echo $LOCK_NAME $LOCK_FENCE $LOCK_TOKEN; exit 7";
     let ran = service.run(&["lock", "job", "--", "sh", "-c", script]);
     assert_eq!(ran.status.code(), Some(7));
-    let said = String::from_utf8(ran.stdout).expect("it is text");
-    let words: Vec<&str> = said.split_whitespace().collect();
-    assert_eq!(words.len(), 3, "{said}");
+    let stdout = String::from_utf8(ran.stdout).expect("it is text");
+    let words: Vec<&str> = stdout.split_whitespace().collect();
+    assert_eq!(words.len(), 3, "{stdout}");
     assert_eq!(words[0], "job");
-    assert!(words[2].starts_with(&format!("{}.", words[1])), "{said}");
+    assert!(words[2].starts_with(&format!("{}.", words[1])), "{stdout}");
     assert_eq!(service.run_ok(&["show", "job"]), "job   free\n");
     let missing = service.run(&["lock", "job", "--", "/no/such/command"]);
     assert_fails(&missing, 127, &["/no/such/command"]);
@@ -427,13 +427,13 @@ fn the_second_command_waits_for_the_first_and_a_third_does_not() {
             .is_some_and(|line| line.ends_with("  job    first")),
         "{waits}"
     );
-    let mut told = String::new();
+    let mut stderr = String::new();
     let errors = second.stderr.take().expect("it is piped");
     let mut errors = BufReader::new(errors);
-    let told_one = errors.read_line(&mut told);
+    let read_result = errors.read_line(&mut stderr);
     assert!(
-        told_one.is_ok() && told.contains("waiting for job, held by first under fence"),
-        "{told}"
+        read_result.is_ok() && stderr.contains("waiting for job, held by first under fence"),
+        "{stderr}"
     );
     let third = service.run(&["lock", "job", "--try", "--", "true"]);
     assert_fails(&third, 73, &["the lock is held", "first under fence"]);
@@ -504,15 +504,15 @@ fn the_lock_of_a_killed_wrapper_soon_goes_to_another_client() {
 #[test]
 fn a_wrapper_that_is_asked_to_stop_asks_its_command_and_gives_the_lock_back() {
     let service = Service::start();
-    let said = service.file("said");
+    let log = service.file("said");
     let script = format!(
-        "trap 'echo bye >>{said}; exit 3' TERM; echo hi >{said}; while :; do sleep 0.01; done"
+        "trap 'echo bye >>{log}; exit 3' TERM; echo hi >{log}; while :; do sleep 0.01; done"
     );
     let mut locked = start_locked(&service, &["lock", "job"], &script);
-    wait_until("the command runs", || read(&said) == "hi");
+    wait_until("the command runs", || read(&log) == "hi");
     signal("-TERM", locked.id());
     assert_eq!(locked.wait().expect("it is a child").code(), Some(3));
-    assert_eq!(read(&said), "hi\nbye");
+    assert_eq!(read(&log), "hi\nbye");
     assert_eq!(service.run_ok(&["show", "job"]), "job   free\n");
-    assert!(Path::new(&said).exists());
+    assert!(Path::new(&log).exists());
 }

@@ -38,9 +38,9 @@ fn a_wrong_command_is_answered_with_the_right_one() {
     ];
     for (words, hint) in cases {
         let refused = output(words);
-        let told = String::from_utf8_lossy(&refused.stderr);
-        assert_eq!(refused.status.code(), Some(2), "{told}");
-        assert!(told.contains(hint), "no {hint:?} in {told}");
+        let stderr = String::from_utf8_lossy(&refused.stderr);
+        assert_eq!(refused.status.code(), Some(2), "{stderr}");
+        assert!(stderr.contains(hint), "no {hint:?} in {stderr}");
     }
 }
 
@@ -110,16 +110,16 @@ fn what_a_joining_server_lacks_is_named_before_it_starts() {
          http = \"{http}\"\n[join]\naddresses = [\"{unused}\"]\ntoken_file = \"token\"\n"
     );
     fs::write(&file, text).expect("there is room");
-    let looked = output(&["doctor", "--config", &path(&file)]);
-    let said = String::from_utf8_lossy(&looked.stdout);
+    let doctor = output(&["doctor", "--config", &path(&file)]);
+    let stdout = String::from_utf8_lossy(&doctor.stdout);
     for wrong in [
         "other users than its owner may read",
         "there is no invitation",
         "no member of the cluster to join answers",
     ] {
-        assert!(said.contains(&format!("✗ wrong    {wrong}")), "{said}");
+        assert!(stdout.contains(&format!("✗ wrong    {wrong}")), "{stdout}");
     }
-    assert_eq!(looked.status.code(), Some(1), "{said}");
+    assert_eq!(doctor.status.code(), Some(1), "{stdout}");
 }
 
 #[test]

@@ -42,13 +42,13 @@ fn invisible_characters_are_escaped_for_people_and_exact_in_json() {
         &format!("verify a --fence {fence}"),
         &format!("revoke a --fence {fence} --reason ODD"),
     ] {
-        let shown = run(line);
+        let printed = run(line);
         assert!(
-            ESCAPED.iter().any(|it| shown.contains(it)),
-            "{line}: {shown}"
+            ESCAPED.iter().any(|it| printed.contains(it)),
+            "{line}: {printed}"
         );
-        let is_raw = shown.contains(['\u{202e}', '\u{200b}', '\u{1b}']) || shown.contains("d\ne");
-        assert!(!is_raw, "{line}: {shown}");
+        let is_raw = printed.contains(['\u{202e}', '\u{200b}', '\u{1b}']) || printed.contains("d\ne");
+        assert!(!is_raw, "{line}: {printed}");
     }
     let forced = json(&format!(
         "force-unlock a --fence {fence} --reason r -o json"

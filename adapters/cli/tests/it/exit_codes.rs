@@ -42,8 +42,8 @@ fn each_cause_has_the_same_exit_code_in_all_commands() {
     let as_root = |flags: &str| format!("tenure {ROOT} {flags}");
     // Nothing listens at the second address, as with the default endpoints.
     let [http, native, unused] = [0, 1, 10].map(|it| format!("127.0.0.1:{}", server.port + it));
-    let with_key = |key: &str, patience: &str| {
-        format!("TENURE_API_KEY={key} tenure --endpoints {native},{unused} --patience {patience}")
+    let with_key = |key: &str, timeout: &str| {
+        format!("TENURE_API_KEY={key} tenure --endpoints {native},{unused} --patience {timeout}")
     };
     let new_work = ["acquire a", "lock a -- true", "push q"];
     let with_token = [

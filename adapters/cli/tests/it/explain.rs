@@ -16,17 +16,17 @@ fn an_operator_asks_first() {
     let ends = format!(
         "The request would succeed, and end this grant:\n  held by   cron   fence {fence}\n"
     );
-    let why = ["backup/db", "--reason", "late", "--explain", "--fence"];
+    let args = ["backup/db", "--reason", "late", "--explain", "--fence"];
     for verb in ["revoke", "force-unlock"] {
-        let words = [&[verb], &why[..]].concat();
+        let words = [&[verb], &args[..]].concat();
         assert_eq!(service.run_ok(&[&words[..], &[fence]].concat()), ends);
         let refused = service.run(&[&words[..], &["7"]].concat());
         assert_fails(&refused, 1, &["it would be refused: ", "cron under fence"]);
     }
     let held = service.run(&["explain", "backup/db", "-o", "json"]);
     assert_fails(&held, 1, &["it would be refused: the lock is held"]);
-    let said = String::from_utf8_lossy(&held.stdout);
-    assert!(said.contains(r#""would":"fail""#), "{said}");
+    let stdout = String::from_utf8_lossy(&held.stdout);
+    assert!(stdout.contains(r#""would":"fail""#), "{stdout}");
     let release = ["release", "backup/db", "--token"];
     assert_eq!(explained(&[&release[..], &[&token]].concat()), ends);
     let free = "The request would succeed, and no holder would lose a lock.\n";
@@ -34,9 +34,9 @@ fn an_operator_asks_first() {
     let wrong = service.run(&[&release[..], &[&format!("1{token}"), "--explain"]].concat());
     assert_fails(&wrong, 1, &["proof"]);
 
-    let shown = service.run_ok(&["show", "backup/db"]);
+    let view = service.run_ok(&["show", "backup/db"]);
     assert!(
-        shown.contains("cron") && !shown.contains("written"),
-        "{shown}"
+        view.contains("cron") && !view.contains("written"),
+        "{view}"
     );
 }

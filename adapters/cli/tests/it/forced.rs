@@ -14,15 +14,15 @@ fn a_command_whose_lock_is_taken_ends_at_once() {
     command.stdout(Stdio::piped()).stderr(Stdio::piped());
     let mut locked = command.spawn().expect("the binary runs");
     let mut fence = String::new();
-    let said = locked.stdout.take().expect("it is piped");
-    let mut said = BufReader::new(said);
-    said.read_line(&mut fence).expect("it is text");
+    let stdout = locked.stdout.take().expect("it is piped");
+    let mut stdout = BufReader::new(stdout);
+    stdout.read_line(&mut fence).expect("it is text");
     let unlock = ["force-unlock", "job", "--fence", fence.trim_end()];
     service.run_ok(&[&unlock[..], &["--reason", "host-7 burnt down"]].concat());
     let status = locked.wait().expect("it is a child");
     let mut error = String::new();
-    let told = locked.stderr.take().expect("it is piped");
-    BufReader::new(told)
+    let stderr = locked.stderr.take().expect("it is piped");
+    BufReader::new(stderr)
         .read_to_string(&mut error)
         .expect("it is text");
     assert_eq!(status.code(), Some(74), "{error}");

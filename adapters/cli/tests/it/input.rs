@@ -20,13 +20,13 @@ const EXACT: &str = r#"{id="5", repo="web"}"#;
 impl Service {
     /// The answer to a request with a JSON body.
     fn request(&self, method: &str, target: &str, body: &str) -> Value {
-        let patience = Duration::from_secs(30);
+        let timeout = Duration::from_secs(30);
         let address = self.http().parse().expect("it is an address");
-        let mut http = Http::connect(address, patience).expect("it listens");
+        let mut http = Http::connect(address, timeout).expect("it listens");
         let kind = [("Content-Type", "Application/JSON")];
         http.send_request(method, target, &kind, body)
             .expect("it reads");
-        let answer = http.receive(Instant::now() + patience);
+        let answer = http.receive(Instant::now() + timeout);
         answer.expect("it answers").json()
     }
 
@@ -163,13 +163,13 @@ fn what_a_table_shows_can_be_pasted() {
     };
     for name in ["\"job\u{200b}1\"", "{a=\"x\u{202e}\"}"] {
         let token = service.run_ok(&["acquire", name, "--ttl", "1h"]);
-        let shown = cell(&service.run_line("ls"), 0);
-        assert!(shown.is_ascii(), "{shown}");
-        service.run_ok(&["release", &shown, "--token", token.trim()]);
+        let printed = cell(&service.run_line("ls"), 0);
+        assert!(printed.is_ascii(), "{printed}");
+        service.run_ok(&["release", &printed, "--token", token.trim()]);
     }
     service.run_ok(&["user", "add", "ci", "--allow", "lock x\u{200b}/*"]);
-    let shown = cell(&service.run_line("user ls"), 2);
-    service.run_ok(&["user", "disallow", "ci", &format!("lock {shown}")]);
+    let printed = cell(&service.run_line("user ls"), 2);
+    service.run_ok(&["user", "disallow", "ci", &format!("lock {printed}")]);
     service.run_line("user allow ci Admin");
 }
 
@@ -305,9 +305,9 @@ fn a_slip_that_switches_a_protection_off_is_named() {
 fn an_override_that_may_have_a_mistyped_name_earns_a_warning() {
     let service = Service::start();
     service.run_line("limit add per-repo --group repo --max 3");
-    let told = service.stderr_of("limit override per-repo rpeo=web --max 0");
-    let doubt = r#""rpeo" is not in the limit's group {repo}"#;
-    assert!(told.contains(doubt), "{told}");
+    let stderr = service.stderr_of("limit override per-repo rpeo=web --max 0");
+    let warning = r#""rpeo" is not in the limit's group {repo}"#;
+    assert!(stderr.contains(warning), "{stderr}");
     let meant = "limit override per-repo repo=api,branch=main --max 0";
     assert_eq!(service.stderr_of(meant), "");
 }

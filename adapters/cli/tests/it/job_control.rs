@@ -100,7 +100,7 @@ fn a_stopped_command_goes_on_in_the_background() {
 #[test]
 fn a_running_command_that_loses_its_terminal_has_the_lock_until_it_ends() {
     let service = Service::start();
-    let [script, pid, said, go] = ["script", "pid", "said", "go"].map(|name| service.file(name));
+    let [script, pid, log, go] = ["script", "pid", "said", "go"].map(|name| service.file(name));
     let wait = format!("echo $$ >{pid}; echo it began; while [ ! -e {go} ]; do sleep 0.01; done");
     let close_under = |steps: &str, ttl: &str| {
         fs::write(&script, steps).expect("there is room");
@@ -116,8 +116,8 @@ fn a_running_command_that_loses_its_terminal_has_the_lock_until_it_ends() {
     assert!(!is_alive(&read(&pid)));
 
     // This one goes on, and its lock is renewed.
-    let _shell = close_under(&format!("trap 'echo hup >{said}' HUP; {wait}"), "3s");
-    wait_until("it gets SIGHUP", || read(&said) == "hup");
+    let _shell = close_under(&format!("trap 'echo hup >{log}' HUP; {wait}"), "3s");
+    wait_until("it gets SIGHUP", || read(&log) == "hup");
     let held = service.run(&["acquire", "job", "--wait", "4s"]);
     let is_running = is_alive(&read(&pid));
     fs::write(&go, "").expect("there is room");
@@ -174,9 +174,9 @@ fn the_terminal_is_the_commands_and_then_the_scripts() {
     let service = Service::start();
     let mut shell = shell(&service);
     let script = service.file("script");
-    let ask = "read a </dev/tty; echo got $a";
-    let asks = format!("$LOCK job -- sh -c '{ask}' | cat\n$LOCK job -- true\nread a; echo then $a");
-    fs::write(&script, asks).expect("there is room");
+    let prompt = "read a </dev/tty; echo got $a";
+    let commands = format!("$LOCK job -- sh -c '{prompt}' | cat\n$LOCK job -- true\nread a; echo then $a");
+    fs::write(&script, commands).expect("there is room");
     shell.press(&format!("bash {script}\n"));
     shell.press("blue\n");
     shell.wait_for("got blue");
@@ -199,8 +199,8 @@ fn the_terminal_is_the_commands_and_then_the_scripts() {
         });
         shell.press("\x03");
         shell.press("echo ended with $?\n");
-        let said = shell.wait_for("ended with 130");
-        assert!(!said.contains("second"), "{said}");
+        let screen = shell.wait_for("ended with 130");
+        assert!(!screen.contains("second"), "{screen}");
     }
     service.run_ok(&["release", "held", "--token", token.trim_end()]);
 }

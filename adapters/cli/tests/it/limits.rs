@@ -77,8 +77,8 @@ fn a_limit_counts_each_value_and_an_override_replaces_it() {
     let rows = rows
         .iter()
         .map(|row| json!([row["limit"], row["max"], row["used"]]));
-    let wanted = json!([["per-repo", null, 1], ["per-repo/web", 5, 3]]);
-    assert_eq!(rows.collect::<Value>(), wanted);
+    let expected = json!([["per-repo", null, 1], ["per-repo/web", 5, 3]]);
+    assert_eq!(rows.collect::<Value>(), expected);
     service.assert_fails(
         "limit add other --group repo --max 1",
         1,
@@ -118,10 +118,10 @@ fn a_user_sees_which_limit_a_claim_waits_for() {
 
     let mut waiting = start_locked(&service, &words(r#"lock --limits repo="web""#), "true");
     let mut errors = BufReader::new(waiting.stderr.take().expect("it is piped"));
-    let mut told = String::new();
-    errors.read_line(&mut told).expect("it is text");
+    let mut stderr = String::new();
+    errors.read_line(&mut stderr).expect("it is text");
     let full = r#"waiting for a permit: limit per-repo allows 1 at once for {repo="web"}"#;
-    assert!(told.contains(full) && told.contains("ann under"), "{told}");
+    assert!(stderr.contains(full) && stderr.contains("ann under"), "{stderr}");
     let counters = service.run_ok(&["ls", "--selector", "_limit = any"]);
     let row = counters.lines().nth(1).unwrap_or_default();
     let last: Vec<&str> = row.split_whitespace().rev().take(2).collect();

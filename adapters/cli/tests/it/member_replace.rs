@@ -72,10 +72,10 @@ fn the_advice_leads_past_members_min_to_a_successor_at_the_same_location() {
     succeeds(here, suggested_command(&refusal, "tenure config set"));
 
     let replaced = run(here, &replace);
-    let told = printed(&replaced);
+    let output = printed(&replaced);
     assert!(
-        told.contains("for PORT") && told.contains("for FILE"),
-        "{told}"
+        output.contains("for PORT") && output.contains("for FILE"),
+        "{output}"
     );
     let join = String::from_utf8_lossy(&replaced.stdout).replace("--data DIR", "--data new");
     let join = join.replace(":PORT", &format!(":{}", free_ports()));
@@ -128,12 +128,12 @@ fn development_servers_start_without_the_one_that_was_replaced() {
         .and_then(|it| it.parse().ok());
     signal("-KILL", pid.expect("it is a number"));
     let listed = || printed(&run(here, "tenure member ls --root tenure-dev | tr -s ' '"));
-    let is_led = |listed: &str| listed.contains("\n1 leads") || listed.contains("\n2 leads");
-    wait_until("another server leads", || is_led(&listed()));
+    let has_leader = |listed: &str| listed.contains("\n1 leads") || listed.contains("\n2 leads");
+    wait_until("another server leads", || has_leader(&listed()));
     succeeds(here, "tenure member replace 3 --root tenure-dev");
     wait_until("it is removed", || {
         let listed = listed();
-        is_led(&listed) && !listed.contains("\n3 ")
+        has_leader(&listed) && !listed.contains("\n3 ")
     });
     assert!(servers.stop());
 
@@ -153,8 +153,8 @@ fn a_cluster_on_loopback_says_that_it_has_no_tls_and_how_to_join() {
     wait_until("it leads", || {
         printed(&run(here, "tenure member ls --root one")).contains("leads")
     });
-    let told = succeeds(here, "tenure member invite --root one 2>&1 >invitation");
-    let join = suggested_command(&told, "tenure serve").replace("INVITATION", "@invitation");
+    let stderr = succeeds(here, "tenure member invite --root one 2>&1 >invitation");
+    let join = suggested_command(&stderr, "tenure serve").replace("INVITATION", "@invitation");
     let join = join.replace(":PORT", &format!(":{}", free_ports()));
     let _second = serve(
         here,

@@ -26,14 +26,14 @@ fn locks_are_written_on_and_one_of_them_is_taken() {
     assert_fails(&refused, 73, &["tainted", "broken"]);
     let words = ["acquire", "gpu/1", "--or", "gpu/2", "--value", "10.0.0.7"];
     let taken = service.run(&[&words[..], &["--ttl", "none"]].concat());
-    let told = String::from_utf8_lossy(&taken.stderr);
+    let stderr = String::from_utf8_lossy(&taken.stderr);
     for part in ["gpu/2   exclusive", "this lock never expires"] {
-        assert!(told.contains(part), "{told}");
+        assert!(stderr.contains(part), "{stderr}");
     }
-    let shown = service.run_ok(&["show", "gpu/2"]);
+    let view = service.run_ok(&["show", "gpu/2"]);
     assert!(
-        shown.contains(r#"written   10.0.0.7   labels {kind="gpu"}"#),
-        "{shown}"
+        view.contains(r#"written   10.0.0.7   labels {kind="gpu"}"#),
+        "{view}"
     );
     let late = service.run(&["write", "gpu/2", "--value", "x", "--if-version", "0"]);
     assert_fails(&late, 1, &["another version is written"]);
@@ -48,14 +48,14 @@ fn observe_prints_the_leader_of_an_election() {
         .stdout(Stdio::piped())
         .spawn()
         .expect("the binary runs");
-    let told = observe.stdout.take().expect("it is piped");
-    let mut told = BufReader::new(told)
+    let lines = observe.stdout.take().expect("it is piped");
+    let mut lines = BufReader::new(lines)
         .lines()
         .map(|line| line.expect("it is text"));
-    assert_eq!(told.next().as_deref(), Some("no leader"));
+    assert_eq!(lines.next().as_deref(), Some("no leader"));
     // An observer may miss a leader that resigns at once.
     service.run_line("acquire leader --holder web-1 --value 10.0.0.7 --ttl 1h");
-    let leads = told.find(|line| line.ends_with("10.0.0.7"));
+    let leads = lines.find(|line| line.ends_with("10.0.0.7"));
     assert!(leads.is_some_and(|line| line.starts_with("web-1   fence ")));
     observe.kill().expect("it runs");
     observe.wait().expect("it ended");

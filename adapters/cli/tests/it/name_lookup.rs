@@ -93,10 +93,10 @@ fn servers_and_commands_connect_although_look_ups_are_slow() {
 #[test]
 fn a_look_up_without_an_answer_delays_no_exit() {
     let site = NamedServers::new();
-    let asked = site.file("asked");
-    let mut server = RunningProcess::run(site.server(1).env("NO_ANSWER", &asked));
+    let marker = site.file("asked");
+    let mut server = RunningProcess::run(site.server(1).env("NO_ANSWER", &marker));
     wait_until("it looks up its peer", || {
-        fs::exists(&asked).is_ok_and(|it| it)
+        fs::exists(&marker).is_ok_and(|it| it)
     });
     let pid = server.child.id();
     crate::runner::signal("-TERM", pid);

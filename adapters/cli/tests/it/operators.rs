@@ -24,8 +24,8 @@ fn an_operator_takes_the_grant_that_was_inspected() {
         let reason = ["--reason", "host-7 burnt down"];
         service.run(&[&[verb, "backup/db", "--fence", fence], &reason[..]].concat())
     };
-    let asked = take("revoke", fence);
-    assert_fails(&asked, 1, &["use `tenure force-unlock`"]);
+    let revoked = take("revoke", fence);
+    assert_fails(&revoked, 1, &["use `tenure force-unlock`"]);
     let changed = take("force-unlock", "7");
     assert_fails(
         &changed,
@@ -48,9 +48,9 @@ fn an_operator_takes_the_grant_that_was_inspected() {
 #[test]
 fn a_command_whose_lock_is_wanted_back_is_told_and_ended_in_time() {
     let service = Service::start();
-    let said = service.file("said");
+    let log = service.file("said");
     let script = format!(
-        "trap 'echo bye >>{said}; exit' TERM; echo hi >{said}; while :; do sleep 0.01; done"
+        "trap 'echo bye >>{log}; exit' TERM; echo hi >{log}; while :; do sleep 0.01; done"
     );
     // If the lock were lost instead of released, no client would get it for a minute.
     let words = [
@@ -64,21 +64,21 @@ fn a_command_whose_lock_is_wanted_back_is_told_and_ended_in_time() {
         "60s",
     ];
     let locked = start_locked(&service, &words, &script);
-    wait_until("the command runs", || read(&said) == "hi");
-    let shown = service.run_ok(&["show", "job"]);
-    let first = shown.lines().next().expect("it has lines");
+    wait_until("the command runs", || read(&log) == "hi");
+    let view = service.run_ok(&["show", "job"]);
+    let first = view.lines().next().expect("it has lines");
     let (_, fence) = first.rsplit_once(' ').expect("it has words");
     let reason = ["--reason", "host-7 is to be emptied"];
-    let asked = service.run_ok(&[&["revoke", "job", "--fence", fence], &reason[..]].concat());
+    let revoked = service.run_ok(&[&["revoke", "job", "--fence", fence], &reason[..]].concat());
     let expected = format!("job   revoked from cron   fence {fence}\n");
-    assert!(asked.starts_with(&expected), "{asked}");
-    let shown = service.run_ok(&["show", "job"]);
-    assert!(shown.contains("revoked, ends in"), "{shown}");
+    assert!(revoked.starts_with(&expected), "{revoked}");
+    let view = service.run_ok(&["show", "job"]);
+    assert!(view.contains("revoked, ends in"), "{view}");
     let ended = locked.wait_with_output().expect("it is a child");
     let error = String::from_utf8_lossy(&ended.stderr);
     assert_eq!(ended.status.code(), Some(74), "{error}");
     assert!(error.contains("an operator revoked the lock"), "{error}");
-    assert_eq!(read(&said), "hi\nbye");
+    assert_eq!(read(&log), "hi\nbye");
     wait_until("it is free", || {
         service.run_ok(&["show", "job"]) == "job   free\n"
     });
@@ -105,8 +105,8 @@ fn an_operator_ends_the_session_that_was_inspected() {
         let client = client.expect("the options are good");
         let guard = client.lock("backup/db").acquire().await;
         let mut guard = guard.expect("it is free");
-        let shown = service.run_ok(&["show", "backup/db"]);
-        let (_, session) = shown.trim_end().rsplit_once(' ').expect("it has words");
+        let view = service.run_ok(&["show", "backup/db"]);
+        let (_, session) = view.trim_end().rsplit_once(' ').expect("it has words");
         let listed = service.run_ok(&["sessions", "billing"]);
         let row = listed.lines().nth(1).expect("there is one");
         assert!(row.starts_with(session), "{listed}");

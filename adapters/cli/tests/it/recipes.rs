@@ -208,8 +208,8 @@ fn a_claim_that_a_proxy_ends_keeps_its_position() {
     let site = RecipeRunner::new("deploy.sh", SHORT);
     let proxy = TcpListener::bind("127.0.0.1:0").expect("a port is free");
     let url = format!("http://{}", proxy.local_addr().expect("it listens"));
-    let (tell, clients) = channel();
-    std::thread::spawn(move || proxy.incoming().flatten().try_for_each(|it| tell.send(it)));
+    let (sender, clients) = channel();
+    std::thread::spawn(move || proxy.incoming().flatten().try_for_each(|it| sender.send(it)));
     let forward = || {
         let client = clients.recv_timeout(PATIENCE).expect("curl connects");
         let head = head(&mut BufReader::new(&client)).expect("it asks");
@@ -234,15 +234,15 @@ fn a_claim_that_a_proxy_ends_keeps_its_position() {
     assert_eq!((first, before), (second, ticket()));
     site.force_unlock("deploy/prod");
     io::copy(&mut server, &mut client).expect("the server answers");
-    let said = curl.expect_exit(0);
-    let grant = said
+    let stdout = curl.expect_exit(0);
+    let grant = stdout
         .lines()
         .find(|line| line.starts_with('{'))
-        .expect(&said);
+        .expect(&stdout);
     let grant: Value = serde_json::from_str(grant).expect("it is JSON");
     let holder = &site.show("deploy/prod")["holders"][0];
     assert_eq!(
         holder["fence"].as_u64(),
-        Some(grant["fence"].as_u64().expect(&said))
+        Some(grant["fence"].as_u64().expect(&stdout))
     );
 }

@@ -46,11 +46,11 @@ impl RunningProcess {
     pub(crate) fn run(command: &mut Command) -> Self {
         let child = command.stdout(Stdio::piped()).spawn();
         let mut child = child.expect("the binary runs");
-        let (tell, lines) = channel();
+        let (sender, lines) = channel();
         let stdout = child.stdout.take().expect("it is piped");
         std::thread::spawn(move || {
             for line in BufReader::new(stdout).lines().map_while(Result::ok) {
-                if tell.send(line).is_err() {
+                if sender.send(line).is_err() {
                     return;
                 }
             }

@@ -87,8 +87,8 @@ fn a_wrong_configuration_is_named() {
     fs::write(&file, "cluster = \"shop\"\nidd = 1\n").expect("there is room");
     let typo = output(&["serve", "--config", text(&file)]);
     assert_fails(&typo, 78, &["tenure.toml:2", "unknown field `idd`"]);
-    let several = output(&["serve", "--dev", "--servers", "3", "--member", "4"]);
-    assert_fails(&several, 78, &["--member 4", "from 1 to 3"]);
+    let cluster = output(&["serve", "--dev", "--servers", "3", "--member", "4"]);
+    assert_fails(&cluster, 78, &["--member 4", "from 1 to 3"]);
 }
 
 #[test]
@@ -154,8 +154,8 @@ fn three_servers_survive_the_death_of_their_leader() {
         number_after(&first, "(pid "),
     );
     signal("-KILL", pid.parse().expect("it is a pid"));
-    let told = servers.lines_until("has ended. Restart it");
-    let (gone, before) = told.split_last().expect("it is told");
+    let lines = servers.lines_until("has ended. Restart it");
+    let (gone, before) = lines.split_last().expect("it is told");
     assert!(
         gone.starts_with(&format!("Server {member} (pid {pid})")),
         "{gone}"

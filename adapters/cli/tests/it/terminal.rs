@@ -43,13 +43,13 @@ impl Terminal {
         set_size(&keys, 80, 24);
         command.stdin(end()).stdout(end()).stderr(end());
         let child = command.spawn().expect("the binary runs");
-        let (tell, drawn) = channel();
+        let (sender, output) = channel();
         let mut screen = keys.try_clone().expect("there is room");
         std::thread::spawn(move || {
             let mut piece = [0; 4096];
             while let Ok(len @ 1..) = screen.read(&mut piece) {
                 let text = String::from_utf8_lossy(&piece[..len]).into_owned();
-                if tell.send(text).is_err() {
+                if sender.send(text).is_err() {
                     return;
                 }
             }
@@ -59,7 +59,7 @@ impl Terminal {
             keys,
             inside,
             before,
-            drawn,
+            drawn: output,
             unseen: String::new(),
         }
     }

@@ -58,27 +58,27 @@ fn it_gives_the_terminal_back_when_it_is_stopped() {
 #[test]
 fn without_a_terminal_it_prints_one_picture() {
     let service = contended();
-    let shown = service.run_ok(&["top"]);
-    let lines: Vec<&str> = shown.lines().collect();
-    assert!(lines[0].starts_with("server 1 leads, 1 of 1 up"), "{shown}");
-    assert!(lines[4].starts_with("WAIT  LONGEST  HELD"), "{shown}");
+    let screen = service.run_ok(&["top"]);
+    let lines: Vec<&str> = screen.lines().collect();
+    assert!(lines[0].starts_with("server 1 leads, 1 of 1 up"), "{screen}");
+    assert!(lines[4].starts_with("WAIT  LONGEST  HELD"), "{screen}");
     assert!(
         lines[5].contains("busy") && lines[6].contains("quiet"),
-        "{shown}"
+        "{screen}"
     );
-    assert!(!shown.contains('\x1b'), "no colours: {shown}");
+    assert!(!screen.contains('\x1b'), "no colours: {screen}");
 }
 
 #[test]
 fn colours_are_for_terminals_that_want_them() {
     let service = Service::start();
-    let looked = |no_color: &str| {
+    let render = |no_color: &str| {
         let mut doctor = service.command(&["doctor"]);
         let mut terminal = Terminal::run(doctor.env("NO_COLOR", no_color));
         terminal.wait_for("the servers answer at the configured endpoints")
     };
-    assert!(looked("").contains("\x1b["));
-    assert!(!looked("1").contains('\x1b'));
+    assert!(render("").contains("\x1b["));
+    assert!(!render("1").contains('\x1b'));
     assert!(!String::from_utf8_lossy(&service.run(&["doctor"]).stdout).contains('\x1b'));
 }
 
@@ -91,7 +91,7 @@ fn a_reader_of_one_zone_sees_its_locks_without_the_servers() {
     operate("acquire mine --zone z");
     let key = operate("user add ann --allow 'read *' --zone z");
     let top = format!("tenure top --zone z --endpoints 127.0.0.1:{}", server.port);
-    let shown = succeeds(here, &format!("TENURE_API_KEY={key} {top}"));
-    assert!(shown.starts_with("the servers are not shown"), "{shown}");
-    assert!(shown.contains("mine"), "{shown}");
+    let screen = succeeds(here, &format!("TENURE_API_KEY={key} {top}"));
+    assert!(screen.starts_with("the servers are not shown"), "{screen}");
+    assert!(screen.contains("mine"), "{screen}");
 }

@@ -37,14 +37,14 @@ fn a_user_gets_several_permissions_and_sees_them() {
             .output()
             .expect("it runs")
     };
-    let shown = String::from_utf8(whoami(key.trim()).stdout).expect("it is text");
+    let stdout = String::from_utf8(whoami(key.trim()).stdout).expect("it is text");
     let rows = ["ci    lock a      default\n", "ci    read b      default\n"];
-    assert!(rows.iter().all(|row| shown.contains(row)), "{shown}");
+    assert!(rows.iter().all(|row| stdout.contains(row)), "{stdout}");
     assert_eq!(whoami("").status.code(), Some(78), "it opens TENURE_ROOT");
     for (user, is_unknown) in [("ci", false), ("c*", false), ("cj", true)] {
-        let told = service.run(&["user", "allow", user, "lock c"]).stderr;
-        let told = String::from_utf8_lossy(&told);
-        assert_eq!(told.contains("there is no user"), is_unknown, "{told}");
+        let stderr = service.run(&["user", "allow", user, "lock c"]).stderr;
+        let stderr = String::from_utf8_lossy(&stderr);
+        assert_eq!(stderr.contains("there is no user"), is_unknown, "{stderr}");
     }
 }
 

@@ -15,10 +15,10 @@ fn a_list_and_a_token_are_read_as_they_are_pasted() {
     let renewed = renew.env("TENURE_TOKEN", quoted).output();
     assert!(renewed.expect("the binary runs").status.success());
     let invited = service.run(&["member", "invite", "ttl=3600"]);
-    let told = String::from_utf8_lossy(&invited.stderr);
+    let stderr = String::from_utf8_lossy(&invited.stderr);
     assert!(
-        told.contains("ttl=3600 has no unit: it means 3600ms"),
-        "{told}"
+        stderr.contains("ttl=3600 has no unit: it means 3600ms"),
+        "{stderr}"
     );
     service.run_ok(&["member", "invite", "ttl=3600s"]);
     let members = service.run_ok(&["member", "ls"]);
@@ -27,13 +27,13 @@ fn a_list_and_a_token_are_read_as_they_are_pasted() {
         "{members}"
     );
     let granted = service.run(&["acquire", "Mu\u{308}ller", "--ttl", "30000"]);
-    let told = String::from_utf8_lossy(&granted.stderr);
-    assert!(granted.status.success(), "{told}");
-    for what in [
+    let stderr = String::from_utf8_lossy(&granted.stderr);
+    assert!(granted.status.success(), "{stderr}");
+    for expected in [
         "30000 has no unit: it means 30000ms",
         "an accent as a separate character",
     ] {
-        assert!(told.contains(what), "{told}");
+        assert!(stderr.contains(expected), "{stderr}");
     }
 }
 
@@ -79,17 +79,17 @@ fn a_refusal_says_what_to_write_and_no_secret() {
     ];
     for (words, hint) in cases {
         let refused = output(words);
-        let told = String::from_utf8_lossy(&refused.stderr);
-        assert_eq!(refused.status.code(), Some(2), "{told}");
-        assert!(told.contains(hint), "no {hint:?} in {told}");
-        assert!(!told.contains(&secret) && !told.contains(cut), "{told}");
+        let stderr = String::from_utf8_lossy(&refused.stderr);
+        assert_eq!(refused.status.code(), Some(2), "{stderr}");
+        assert!(stderr.contains(hint), "no {hint:?} in {stderr}");
+        assert!(!stderr.contains(&secret) && !stderr.contains(cut), "{stderr}");
     }
     let mut loud = tenure(&["serve", "--dev"]);
     let refused = loud.env("TENURE_LOG", "verbose").output();
     let refused = refused.expect("the binary runs");
-    let told = String::from_utf8_lossy(&refused.stderr);
-    assert_eq!(refused.status.code(), Some(2), "{told}");
-    assert!(told.contains("`verbose` is not a level"), "{told}");
+    let stderr = String::from_utf8_lossy(&refused.stderr);
+    assert_eq!(refused.status.code(), Some(2), "{stderr}");
+    assert!(stderr.contains("`verbose` is not a level"), "{stderr}");
 }
 
 #[test]

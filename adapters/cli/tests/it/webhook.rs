@@ -104,17 +104,17 @@ fn a_server_posts_what_the_manual_shows_and_never_logs_its_token() {
     assert_eq!(header(head, "Host"), url.strip_prefix("http://"));
     assert_eq!(header(head, "Content-Type"), Some("application/json"));
     assert_eq!(header(head, "Authorization"), Some("Bearer first-secret"));
-    let mut shown: Value = serde_json::from_str(example("json")).expect("it is JSON");
+    let mut documented: Value = serde_json::from_str(example("json")).expect("it is JSON");
     for field in ["incarnation", "boot", "sequence"] {
-        assert_eq!(shown[field].is_string(), body[field].is_string(), "{field}");
-        shown[field] = body[field].clone();
+        assert_eq!(documented[field].is_string(), body[field].is_string(), "{field}");
+        documented[field] = body[field].clone();
     }
     let config: Value = serde_json::from_str(&get(&members, "/v1/config").1).expect("it is JSON");
-    shown["cluster"] = config["cluster"].clone();
-    (shown["member"], shown["location"]) = (json!(1), json!(""));
-    shown["addresses"] =
+    documented["cluster"] = config["cluster"].clone();
+    (documented["member"], documented["location"]) = (json!(1), json!(""));
+    documented["addresses"] =
         json!({"http": members.http(1), "client": members.client(1), "peer": members.peer(1)});
-    assert_eq!(*body, shown);
+    assert_eq!(*body, documented);
 
     write(&members, "notify.token", "second-secret");
     posted.answer("HTTP/1.1 401 Unauthorized");
@@ -264,7 +264,7 @@ fn the_certificate_of_a_receiver_is_checked() {
         let _server = start(&receiver, host, flags);
         receiver.accept(is_ready);
     }
-    for (receiver, why) in [
+    for (receiver, reason) in [
         (other.receiver("127.0.0.1", 4000), "no trusted CA"),
         (
             ours.receiver("balancer.example", 4000),
@@ -272,7 +272,7 @@ fn the_certificate_of_a_receiver_is_checked() {
         ),
         (ours.receiver("127.0.0.1", 2000), "expired"),
     ] {
-        wait_for_line(&start(&receiver, "127.0.0.1", &with_ca), why);
+        wait_for_line(&start(&receiver, "127.0.0.1", &with_ca), reason);
         assert!(receiver.is_silent());
     }
 }
@@ -319,14 +319,14 @@ fn each_development_server_posts_its_own_state() {
 #[test]
 fn wrong_settings_end_the_start_with_their_cause() {
     let folder = tempfile::tempdir().expect("there is room");
-    let fails = |flags: &[&str], code, why| {
+    let fails = |flags: &[&str], code, reason| {
         let failed = dev(&folder, flags).output().expect("the binary runs");
-        assert_fails(&failed, code, &["notify", why]);
+        assert_fails(&failed, code, &["notify", reason]);
         assert!(!String::from_utf8_lossy(&failed.stderr).contains("hidden"));
     };
     let receiver = Receiver::start(None);
     let at = receiver.address;
-    for (url, why) in [
+    for (url, reason) in [
         (format!("{at}/hidden"), "must begin with http://"),
         (format!("ftp://{at}"), "must begin with http://"),
         (format!("http://ann:hidden@{at}"), "a user or a password"),
@@ -335,11 +335,11 @@ fn wrong_settings_end_the_start_with_their_cause() {
         ("http://127.0.0.1:70000".to_owned(), "port must be"),
         ("http://::1:80".to_owned(), "needs brackets"),
     ] {
-        fails(&["--notify", &url], 2, why);
+        fails(&["--notify", &url], 2, reason);
     }
     fs::write(folder.path().join("empty"), "\n").expect("there is room");
     fs::write(folder.path().join("words"), "Bearer hidden").expect("there is room");
-    for (scheme, flag, value, code, why) in [
+    for (scheme, flag, value, code, reason) in [
         ("http", "--notify-every", "0", 2, "from 100ms to 1h"),
         (
             "http",
@@ -354,12 +354,12 @@ fn wrong_settings_end_the_start_with_their_cause() {
         ("http", "--notify-token-file", "words", 78, "only the token"),
     ] {
         let url = format!("{scheme}://{at}");
-        fails(&["--notify", &url, flag, value], code, why);
+        fails(&["--notify", &url, flag, value], code, reason);
     }
-    for (more, why) in [("every = \"10\"", "unit is missing"), ("uri = 1", "`uri`")] {
+    for (more, reason) in [("every = \"10\"", "unit is missing"), ("uri = 1", "`uri`")] {
         let members = cluster(1, &receiver, more);
         let failed = members.command(1).output().expect("the binary runs");
-        assert_fails(&failed, 78, &[why]);
+        assert_fails(&failed, 78, &[reason]);
     }
     assert!(receiver.is_silent());
 }

@@ -66,14 +66,14 @@ impl Receiver {
     pub(crate) fn start(tls: Option<Arc<ServerConfig>>) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").expect("a port is free");
         let address = listener.local_addr().expect("it listens");
-        let (tell, posted) = channel();
+        let (sender, posted) = channel();
         std::thread::spawn(move || {
             for socket in listener.incoming().flatten() {
                 let socket: Box<dyn Socket> = match tls.clone().map(ServerConnection::new) {
                     Some(tls) => Box::new(StreamOwned::new(tls.expect("it is whole"), socket)),
                     None => Box::new(socket),
                 };
-                if PendingPost::read(socket).is_some_and(|posted| tell.send(posted).is_err()) {
+                if PendingPost::read(socket).is_some_and(|posted| sender.send(posted).is_err()) {
                     return;
                 }
             }

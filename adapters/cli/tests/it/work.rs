@@ -170,8 +170,8 @@ fn a_worker_that_is_asked_to_end_puts_its_item_back_and_takes_no_other() {
         send("-TERM", worker.child.id());
         assert!(worker.child.wait().expect("it is a child").success());
         assert_eq!(states(&service), json!([["waiting", 0], ["waiting", 0]]));
-        let told = fs::read_to_string(service.file("log")).expect("it is there");
-        assert!(told.contains("went back, and counts no attempt"), "{told}");
+        let log = fs::read_to_string(service.file("log")).expect("it is there");
+        assert!(log.contains("went back, and counts no attempt"), "{log}");
     }
     let finishes = "trap 'exit 0' TERM; echo began; while :; do sleep 0.01; done";
     let mut worker = worker(&service, "work jobs", finishes);
@@ -207,17 +207,17 @@ fn a_worker_outlasts_a_restart_of_the_server() {
     let mut command = service.command(&words("work jobs --patience 1s --ttl 5m -- sh -c"));
     let log = service.file("log");
     let errors = File::create(&log).expect("there is room");
-    let has_said = |text| fs::read_to_string(&log).is_ok_and(|all| all.contains(text));
+    let has_logged = |text| fs::read_to_string(&log).is_ok_and(|all| all.contains(text));
     service.kill_server();
     let mut worker = RunningProcess::run(command.arg(script).stderr(errors));
-    wait_until("it finds no server", || has_said("keeps trying"));
+    wait_until("it finds no server", || has_logged("keeps trying"));
     service.start_server();
     service.run_line("push jobs --data one");
     worker.line_with("began one");
 
     service.kill_server();
     fs::write(&go, "").expect("there is room");
-    wait_until("its report waits", || has_said("no server has the result"));
+    wait_until("its report waits", || has_logged("no server has the result"));
     service.start_server();
     wait_until("it is done", || states(&service) == json!([]));
 
@@ -238,8 +238,8 @@ fn a_worker_waits_again_after_its_wait_was_cancelled() {
     let service = Service::start();
     let mut worker = worker(&service, "work jobs", "echo began $(cat)");
     let ticket = || {
-        let shown = service.json_values(r#"show {_queue="jobs",_take="oldest"}"#);
-        shown[0]["waiters"][0]["ticket"].clone()
+        let view = service.json_values(r#"show {_queue="jobs",_take="oldest"}"#);
+        view[0]["waiters"][0]["ticket"].clone()
     };
     wait_until("it waits", || ticket().is_string());
     service.run_ok(&["cancel", ticket().as_str().expect("it is text")]);

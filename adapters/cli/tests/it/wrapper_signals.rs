@@ -44,14 +44,14 @@ fn a_signal_reaches_the_command_once() {
     let mut command = service.command(&["lock", "job", "--", "sh", "-c", &script]);
     command.process_group(0).stdout(Stdio::piped());
     let mut locked = command.stderr(Stdio::null()).spawn().expect("it runs");
-    let (pid, said) = (locked.id(), locked.stdout.take().expect("it is piped"));
-    let mut said = BufReader::new(said).lines().map_while(Result::ok);
-    assert_eq!(said.next().as_deref(), Some("began"));
+    let (pid, lines) = (locked.id(), locked.stdout.take().expect("it is piped"));
+    let mut lines = BufReader::new(lines).lines().map_while(Result::ok);
+    assert_eq!(lines.next().as_deref(), Some("began"));
     type Send = fn(&str, u32);
     let (group, alone): (Send, Send) = (signal_group, signal);
     // As `timeout` does.
     let both: Send = |name, pid| kill(name, &[&pid.to_string(), &format!("-{pid}")]);
-    for (name, send, heard) in [
+    for (name, send, received) in [
         ("-USR1", group, "one"),
         ("-USR2", alone, "two"),
         ("-USR1", alone, "one"),
@@ -65,21 +65,21 @@ fn a_signal_reaches_the_command_once() {
         // Under `nohup` the whole test ignores a signal, and so does the command.
         if !is_ignored(name) {
             send(name, pid);
-            assert_eq!(said.next().as_deref(), Some(heard), "{name}");
+            assert_eq!(lines.next().as_deref(), Some(received), "{name}");
         }
     }
     // If the machine is busy, the wrapper may take the two for separate signals.
-    let is_heard_once = (0..20).any(|_| {
+    let arrives_once = (0..20).any(|_| {
         both("-USR1", pid);
         alone("-USR2", pid);
-        let heard = said.by_ref().take_while(|word| word != "two").count();
-        assert!(heard > 0, "no signal is lost");
-        heard == 1
+        let received = lines.by_ref().take_while(|word| word != "two").count();
+        assert!(received > 0, "no signal is lost");
+        received == 1
     });
-    assert!(is_heard_once);
+    assert!(arrives_once);
     both("-TERM", pid);
-    assert_eq!(said.next().as_deref(), Some("end"));
-    assert_eq!(said.next(), None);
+    assert_eq!(lines.next().as_deref(), Some("end"));
+    assert_eq!(lines.next(), None);
     assert_eq!(locked.wait().expect("it is a child").code(), Some(5));
 }
 
@@ -114,12 +114,12 @@ fn a_signal_to_the_parent_of_the_command_reaches_the_command() {
 #[test]
 fn a_command_that_ends_slowly_is_killed_when_its_lock_is_lost_or_its_caller_says_so() {
     let service = Service::start();
-    let (pid, said) = (service.file("pid"), service.file("said"));
-    let script = format!("trap 'echo $$ >{said}' TERM; echo $$ >{pid}; {LOOP}");
+    let (pid, log) = (service.file("pid"), service.file("said"));
+    let script = format!("trap 'echo $$ >{log}' TERM; echo $$ >{pid}; {LOOP}");
     let mut locked = start_locked(&service, &["lock", "job"], &script);
     wait_until("it runs", || !read(&pid).is_empty());
     signal("-TERM", locked.id());
-    wait_until("it was asked to end", || read(&said) == read(&pid));
+    wait_until("it was asked to end", || read(&log) == read(&pid));
     force_unlock(&service, "job");
     wait_until("it is killed", || !is_alive(&read(&pid)));
     assert_eq!(locked.wait().expect("it is a child").code(), Some(74));
@@ -273,10 +273,10 @@ fn a_holder_is_called_by_its_program_and_not_by_what_it_was_told() {
     let show = format!("{} show job", env!("CARGO_BIN_EXE_tenure"));
     let words = ["lock", "job", "--quiet", "--", "sh", "-c", &show, "secret"];
     let ran = service.run(&words);
-    let shown = String::from_utf8(ran.stdout).expect("it is text");
-    let holder = shown.lines().find(|line| line.contains("held by"));
-    assert!(holder.is_some_and(|line| line.contains(" sh")), "{shown}");
-    assert!(!shown.contains("secret"), "{shown}");
+    let stdout = String::from_utf8(ran.stdout).expect("it is text");
+    let holder = stdout.lines().find(|line| line.contains("held by"));
+    assert!(holder.is_some_and(|line| line.contains(" sh")), "{stdout}");
+    assert!(!stdout.contains("secret"), "{stdout}");
     assert_eq!(ran.stderr, b"");
 }
 

@@ -67,11 +67,11 @@ pub(crate) struct Endpoints {
 
 impl Endpoints {
     /// An invalid address stays as it is, and fails when it is dialed.
-    pub(crate) fn new(given: Vec<String>) -> Self {
+    pub(crate) fn new(addresses: Vec<String>) -> Self {
         let parsed = |text: String| Options::parse_endpoint(&text).map_or(text, String::from);
         Self {
-            is_final: vec![false; given.len()],
-            addresses: given.into_iter().map(parsed).collect(),
+            is_final: vec![false; addresses.len()],
+            addresses: addresses.into_iter().map(parsed).collect(),
             dialed: 0,
         }
     }

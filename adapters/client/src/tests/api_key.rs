@@ -22,16 +22,16 @@ async fn accept_principal(listener: &Listener) -> (Stream, Principal) {
     let mut stream = incoming.handshake().await.expect("it is connected");
     let (mut input, mut output) = (BytesMut::new(), BytesMut::new());
     let mut server = ServerConnection::new(Principal::Local, &config, &mut output);
-    let mut asked = Vec::new();
-    while asked.is_empty() {
+    let mut requests = Vec::new();
+    while requests.is_empty() {
         let written = stream.write_all(&mut output).await;
         written.expect("the client reads");
         let read = stream.read(&mut input).await;
         assert!(read.expect("the client asks") > 0, "it went away");
-        let taken = server.read_requests(&config, &mut input, &mut asked, &mut output);
+        let taken = server.read_requests(&config, &mut input, &mut requests, &mut output);
         taken.expect("it is a request");
     }
-    (stream, asked[0].request.principal)
+    (stream, requests[0].request.principal)
 }
 
 /// During a rotation of the token key, the old API key ends with the authority that it names.

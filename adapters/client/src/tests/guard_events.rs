@@ -90,15 +90,15 @@ fn a_holder_is_notified_of_a_waiter() {
         // Waits for the second lock of the claim.
         let waits = bob.lock_key(key(&pairs[1..])).overlapping().wait(LONG);
         let waits = spawn(async move { waits.acquire().await });
-        let told = contended.await.expect("it ends");
-        told.expect("the server answers");
+        let notified = contended.await.expect("it ends");
+        notified.expect("the server answers");
         // A later request returns at once.
         guard.contended().await.expect("the server answers");
         guard.release().await.expect("it is held");
         let next = waits.await.expect("it ends").expect("it is its turn");
         let contended = spawn(next.contended());
         next.release().await.expect("it is held");
-        let told = contended.await.expect("it ends with the grant");
-        told.expect("the server answers");
+        let notified = contended.await.expect("it ends with the grant");
+        notified.expect("the server answers");
     });
 }

@@ -61,18 +61,18 @@ async fn forward_bytes(
     delay: watch::Receiver<Duration>,
     marks: watch::Sender<usize>,
 ) -> Option<()> {
-    let (mut asked, mut answered) = (BytesMut::new(), BytesMut::new());
+    let (mut sent, mut answered) = (BytesMut::new(), BytesMut::new());
     loop {
         let read = select! {
             biased;
-            read = client.read(&mut asked) => read,
+            read = client.read(&mut sent) => read,
             read = server.read(&mut answered) => read,
         };
         read.ok().filter(|read| *read > 0)?;
-        if asked.windows(6).any(|bytes| bytes == b"marked") {
+        if sent.windows(6).any(|bytes| bytes == b"marked") {
             marks.send_modify(|marks| *marks += 1);
         }
-        server.write_all(&mut asked).await.ok()?;
+        server.write_all(&mut sent).await.ok()?;
         if !answered.is_empty() {
             let delay = *delay.borrow();
             clock::sleep(delay).await;

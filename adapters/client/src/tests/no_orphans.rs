@@ -18,8 +18,8 @@ fn a_background_release_reaches_a_server_that_is_back() {
         let client = client(&server);
         let guard = client.lock("x").forever().acquire().await.expect("free");
         server.stop();
-        let given_up = clock::timeout(Duration::from_millis(20), guard.release()).await;
-        assert!(given_up.is_none(), "no server is there");
+        let timed_out = clock::timeout(Duration::from_millis(20), guard.release()).await;
+        assert!(timed_out.is_none(), "no server is there");
         server.resume();
         wait_for_lock(&client, "x", |view| view.holders.is_empty()).await;
     });
@@ -95,13 +95,13 @@ fn a_grant_that_was_not_heard_of_is_given_back() {
         let parts = LockSet::one(path("x"), Mode::Exclusive);
         let acquire = Acquire::of(parts, Lifetime::Static);
         let renew = true;
-        let asked = client
+        let pending = client
             .start_call(ClientCall::Acquire { acquire, renew })
             .await;
         wait_for_lock(&other, "x", |view| !view.holders.is_empty()).await;
         // The same connection brings both answers, in order.
         client.inspect(path("x")).await.expect("it answers");
-        drop(asked);
+        drop(pending);
         wait_for_lock(&other, "x", |view| view.holders.is_empty()).await;
     });
 }
@@ -174,9 +174,9 @@ fn a_call_fails_when_all_servers_refuse_connections() {
 fn refused_connections_end_no_call_of_a_client_that_had_an_answer() {
     let refused = std::io::Error::from(std::io::ErrorKind::ConnectionRefused);
     let late = std::io::Error::from(std::io::ErrorKind::TimedOut);
-    let (patience, begun) = (Duration::from_secs(1), clock::now());
-    let mut refusals = UnreachableDetector::new(Some(patience), 2, begun);
-    let over = begun.plus(patience);
+    let (timeout, begun) = (Duration::from_secs(1), clock::now());
+    let mut refusals = UnreachableDetector::new(Some(timeout), 2, begun);
+    let over = begun.plus(timeout);
     assert!(!refusals.on_connect_error(&refused, begun));
     assert!(
         !refusals.on_connect_error(&refused, begun),

@@ -64,9 +64,9 @@ fn the_holder_of_a_revoked_lock_is_told_its_deadline() {
                 after_ms: Some(20_000),
                 cause: cause(),
             };
-            let wanted = operator.force_unlock(revoke).await;
-            let wanted = wanted.expect("it is this one");
-            assert!(!wanted.hard && wanted.remaining > Some(Duration::from_secs(1)));
+            let revoked = operator.force_unlock(revoke).await;
+            let revoked = revoked.expect("it is this one");
+            assert!(!revoked.hard && revoked.remaining > Some(Duration::from_secs(1)));
             let last = loop {
                 if let GrantEvent::Revoked { until, last } = guard.changed().await {
                     assert!(until <= last);

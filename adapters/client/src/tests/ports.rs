@@ -22,7 +22,7 @@ fn a_client_goes_from_the_http_port_to_the_next_one_without_a_wait() {
             }
         };
         let endpoint = http.local_addr().expect("it is bound").to_string();
-        let asked = spawn(async move {
+        let probe = spawn(async move {
             let (incoming, _) = http.accept().await;
             drop(http);
             let mut stream = incoming.handshake().await.expect("there is no TLS");
@@ -37,7 +37,7 @@ fn a_client_goes_from_the_http_port_to_the_next_one_without_a_wait() {
         });
         let client = Client::connect(Options::new([endpoint])).expect("the options are good");
         let _guard = client.lock("a").acquire().await.expect("it is free");
-        assert_eq!(asked.await.expect("it ends"), Options::PORT_PROBE[..]);
+        assert_eq!(probe.await.expect("it ends"), Options::PORT_PROBE[..]);
         assert_eq!(server.connections(), 1);
     });
 }

@@ -24,7 +24,7 @@ fn a_resumed_session_has_its_locks_and_its_queue_position() {
         let theirs = other.lock("z").acquire().await.expect("it is free");
         let waits = first.lock("z").wait(LONG);
         let waits = spawn(async move { waits.acquire().await });
-        let place = other.watch(crate::Scope::Lock(path("z")), None).await;
+        let watch = other.watch(crate::Scope::Lock(path("z")), None).await;
         if other
             .inspect(path("z"))
             .await
@@ -33,7 +33,7 @@ fn a_resumed_session_has_its_locks_and_its_queue_position() {
             .waiting
             == 0
         {
-            place.expect("it answers").next().await.expect("it answers");
+            watch.expect("it answers").next().await.expect("it answers");
         }
         let session = first.leave().await.expect("it has one");
         let known = twice[0].as_ref().expect("free").news();

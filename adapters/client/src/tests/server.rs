@@ -174,16 +174,16 @@ impl Server {
 
 impl World {
     fn read(&mut self, conn: u64, input: &mut BytesMut) {
-        let (mut asked, mut out) = (Vec::new(), BytesMut::new());
+        let (mut requests, mut out) = (Vec::new(), BytesMut::new());
         let Some(of) = self.conns.get_mut(&conn) else {
             return;
         };
         let read = of
             .server
-            .read_requests(&self.config, input, &mut asked, &mut out);
+            .read_requests(&self.config, input, &mut requests, &mut out);
         read.expect("the client speaks well");
         of.writer.try_write(|bytes| bytes.extend_from_slice(&out));
-        for one in asked {
+        for one in requests {
             let tag = Tag {
                 conn,
                 request: one.number,

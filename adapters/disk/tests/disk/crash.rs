@@ -18,10 +18,10 @@ const ATOM: usize = 512;
 struct Files(BTreeMap<PathBuf, Vec<u8>>);
 
 impl Files {
-    fn store(&mut self, path: &Path, offset: u64, bytes: &[u8], kept: impl Fn(usize) -> bool) {
+    fn store(&mut self, path: &Path, offset: u64, bytes: &[u8], survives: impl Fn(usize) -> bool) {
         let file = self.0.get_mut(path).unwrap();
         for (index, atom) in bytes.chunks(ATOM).enumerate() {
-            if kept(index) {
+            if survives(index) {
                 let at = offset as usize + index * ATOM;
                 file[at..at + atom.len()].copy_from_slice(atom);
             }
@@ -44,9 +44,9 @@ impl Files {
 /// Runs a disk, and returns the trace of its operations.
 fn record_trace(dir: &Path) -> Vec<FileEvent> {
     format(dir);
-    let (tell, told) = sync_channel(10_000);
+    let (sender, receiver) = sync_channel(10_000);
     let options = DiskOptions {
-        trace: Some(tell),
+        trace: Some(sender),
         ..tiny_options()
     };
     let mut disk = Disk::open(dir, OWNER, options).unwrap().0;
@@ -65,7 +65,7 @@ fn record_trace(dir: &Path) -> Vec<FileEvent> {
         }
     }
     drop(disk);
-    told.into_iter().collect()
+    receiver.into_iter().collect()
 }
 
 #[test]
@@ -78,7 +78,7 @@ fn every_crash_image_gives_the_synced_groups_and_at_most_the_next() {
         vec![0; 32 << 10],
     )]));
     let mut durable: Vec<u64> = Vec::new();
-    let (mut images, mut kept_whole) = (0, 0);
+    let (mut images, mut intact) = (0, 0);
     for (index, event) in trace.iter().enumerate() {
         match event {
             FileEvent::Renamed { to, .. } if !to.ends_with("log-end") => {
@@ -111,17 +111,17 @@ fn every_crash_image_gives_the_synced_groups_and_at_most_the_next() {
                 for image in 0..6 {
                     let mask = rng.next();
                     let cut = rng.below(atoms as u64) as usize;
-                    let kept = |atom: usize| match image {
+                    let survives = |atom: usize| match image {
                         0 | 1 => atom != cut,
                         2 => atom < cut,
                         _ => mask >> (atom % 64) & 1 == 1,
                     };
-                    let found = recover_torn_write(&files, dir.path(), path, *offset, bytes, kept);
+                    let found = recover_torn_write(&files, dir.path(), path, *offset, bytes, survives);
                     assert!(
                         found == durable || found == whole,
                         "{found:?} after {durable:?}"
                     );
-                    kept_whole += usize::from(found == whole && whole != durable);
+                    intact += usize::from(found == whole && whole != durable);
                     images += 1;
                 }
                 files.store(path, *offset, bytes, |_| true);
@@ -131,8 +131,8 @@ fn every_crash_image_gives_the_synced_groups_and_at_most_the_next() {
     }
     assert_eq!(durable, (1..=25).collect::<Vec<u64>>());
     assert!(
-        images > 100 && kept_whole < images / 2,
-        "{images} images, {kept_whole} whole"
+        images > 100 && intact < images / 2,
+        "{images} images, {intact} whole"
     );
 }
 
@@ -143,10 +143,10 @@ fn recover_torn_write(
     path: &Path,
     offset: u64,
     bytes: &[u8],
-    kept: impl Fn(usize) -> bool,
+    survives: impl Fn(usize) -> bool,
 ) -> Vec<u64> {
     let mut torn = Files(files.0.clone());
-    torn.store(path, offset, bytes, kept);
+    torn.store(path, offset, bytes, survives);
     let dir = torn.directory(like);
     let first = slots(&open(dir.path()).unwrap().1);
     // A second recovery finds the same.

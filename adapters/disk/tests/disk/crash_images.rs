@@ -210,42 +210,42 @@ impl FileSystemModel {
 
 /// Runs a disk through two truncations. Returns its operations and acknowledgements.
 fn record_steps(dir: &Path) -> Vec<Step> {
-    let (tell, told) = sync_channel(100_000);
+    let (sender, receiver) = sync_channel(100_000);
     let mut steps = Vec::new();
     let options = DiskOptions {
-        trace: Some(tell),
+        trace: Some(sender),
         ..tiny_options()
     };
     let opening = DiskOpener::begin(dir, OWNER, options).unwrap();
     let (mut disk, mut keeper, _) = opening.finish().unwrap();
-    let mut acked = |step: Step, told: &Receiver<FileEvent>| {
-        steps.extend(told.try_iter().map(Step::Did));
+    let mut acked = |step: Step, receiver: &Receiver<FileEvent>| {
+        steps.extend(receiver.try_iter().map(Step::Did));
         steps.push(step);
     };
     disk.store_promise(ballot(1), None).unwrap();
-    acked(Step::Promise(1), &told);
+    acked(Step::Promise(1), &receiver);
     let mut before = 0;
     for slot in 1..=45_u64 {
         put(&mut disk, slot, &accepted(slot, 2500)).unwrap();
-        acked(Step::Slot(slot), &told);
+        acked(Step::Slot(slot), &receiver);
         if slot % 11 == 0 {
             let at = slot - 2;
             assert!(matches!(
                 save_snapshot(&mut keeper, at),
                 SnapshotOutcome::Durable
             ));
-            acked(Step::Snapshot(at), &told);
+            acked(Step::Snapshot(at), &receiver);
             if before > 0 {
                 truncate(&mut disk, &mut keeper, before, at);
             }
             before = at;
             disk.store_promise(ballot(slot), None).unwrap();
-            acked(Step::Promise(slot), &told);
+            acked(Step::Promise(slot), &receiver);
         }
     }
     assert!(disk.superblock().unwrap().first_segment.get() > 2);
     drop((disk, keeper));
-    steps.extend(told.try_iter().map(Step::Did));
+    steps.extend(receiver.try_iter().map(Step::Did));
     steps
 }
 
@@ -309,7 +309,7 @@ fn no_crash_image_forgets_what_was_acknowledged() {
             let image = world.crash(dir.path(), &mut rng, how);
             match check(image.path(), acked) {
                 Ok(begins_late) => late += usize::from(begins_late),
-                Err(why) => panic!("step {number}, image {how}, after {acked:?}: {why}"),
+                Err(reason) => panic!("step {number}, image {how}, after {acked:?}: {reason}"),
             }
             images += 1;
         }

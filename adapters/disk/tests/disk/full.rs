@@ -43,11 +43,11 @@ fn rerun_in_namespace(name: &str, error: rustix::io::Errno) {
         .env(INSIDE, "yes")
         .output()
         .unwrap();
-    let said = String::from_utf8_lossy(&ran.stdout);
+    let stdout = String::from_utf8_lossy(&ran.stdout);
     assert!(
-        ran.status.success() && said.contains("1 passed"),
+        ran.status.success() && stdout.contains("1 passed"),
         "a small disk is needed: nothing can be mounted ({error}), and in a namespace of its own the \
-         test did not pass. Where small disks can't be had at all, set TENURE_SKIP=mount.\n{said}{}",
+         test did not pass. Where small disks can't be had at all, set TENURE_SKIP=mount.\n{stdout}{}",
         String::from_utf8_lossy(&ran.stderr)
     );
 }
@@ -108,12 +108,12 @@ fn fill(disk: &mut Disk) -> u64 {
     unreachable!("a small disk is full some time")
 }
 
-/// Asks the disk until `wanted` returns true. The disk looks for room by itself.
-fn poll_until(disk: &mut Disk, what: &str, mut wanted: impl FnMut(&mut Disk) -> bool) {
-    let asked = Instant::now();
-    while !wanted(disk) {
-        let waited = asked.elapsed();
-        assert!(waited < Duration::from_secs(30), "{what}: it never comes");
+/// Asks the disk until `is_done` returns true. The disk looks for room by itself.
+fn poll_until(disk: &mut Disk, label: &str, mut is_done: impl FnMut(&mut Disk) -> bool) {
+    let started = Instant::now();
+    while !is_done(disk) {
+        let waited = started.elapsed();
+        assert!(waited < Duration::from_secs(30), "{label}: it never comes");
         std::thread::park_timeout(Duration::from_millis(1));
     }
 }
@@ -223,9 +223,9 @@ fn a_low_disk_is_not_filled_with_zeros_in_vain() {
         let acked = fill(&mut disk);
         let free = small.free();
         assert!(free > 0 && free < 256 << 10, "{free} bytes are left");
-        let asked = Instant::now();
+        let started = Instant::now();
         // The disk looks for room once a second.
-        while asked.elapsed() < Duration::from_millis(2500) {
+        while started.elapsed() < Duration::from_millis(2500) {
             assert_eq!(disk.space().unwrap(), DiskSpace::Low);
             assert_eq!(small.free(), free, "after {acked} records");
             std::thread::park_timeout(Duration::from_micros(200));
@@ -239,10 +239,10 @@ fn a_snapshot_without_room_is_given_up_and_nothing_else() {
     let name = "full::a_snapshot_without_room_is_given_up_and_nothing_else";
     on_small_disk(name, 2 << 20, |small| {
         let (mut disk, mut keeper) = fresh(small);
-        let given_up = snapshot(&mut keeper, 5, 20);
+        let outcome = snapshot(&mut keeper, 5, 20);
         assert!(
-            matches!(&given_up, SnapshotOutcome::GivenUp(why) if why.contains("tmp/5.snap")),
-            "{given_up:?}"
+            matches!(&outcome, SnapshotOutcome::GivenUp(why) if why.contains("tmp/5.snap")),
+            "{outcome:?}"
         );
         assert_eq!(fs::read_dir(small.data().join("tmp")).unwrap().count(), 0);
         put(&mut disk, 1, &accepted(1, 3000)).unwrap();
@@ -298,10 +298,10 @@ fn a_limit_on_file_sizes_is_an_answer_too() {
         .arg(&data)
         .output()
         .unwrap();
-    let said = String::from_utf8(ran.stderr).unwrap();
-    assert_eq!(ran.status.code(), Some(1), "{said}");
-    assert!(said.contains("no space for 4194304 bytes at"), "{said}");
-    assert!(said.contains("00000003.seg"), "{said}");
+    let stderr = String::from_utf8(ran.stderr).unwrap();
+    assert_eq!(ran.status.code(), Some(1), "{stderr}");
+    assert!(stderr.contains("no space for 4194304 bytes at"), "{stderr}");
+    assert!(stderr.contains("00000003.seg"), "{stderr}");
     let acked = String::from_utf8(ran.stdout).unwrap();
     assert!(
         acked.lines().count() > 100,

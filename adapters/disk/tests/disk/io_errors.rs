@@ -32,21 +32,21 @@ fn build_fault_library(folder: &Path) -> PathBuf {
 
 /// Runs the program that appends records and prints the durable ones, and makes a call fail.
 /// Returns the last acknowledged slot and the program's last output.
-fn run(dir: &Path, (what, which): (&str, &str)) -> (u64, String) {
+fn run(dir: &Path, (variable, which): (&str, &str)) -> (u64, String) {
     let preload = build_fault_library(dir);
     let ran = Command::new("timeout")
         .args(["-s", "KILL", "20", env!("CARGO_BIN_EXE_disk-bench")])
         .arg(dir.join("data"))
         .arg("acks")
         .env("LD_PRELOAD", preload)
-        .env(what, which)
+        .env(variable, which)
         .output()
         .unwrap();
-    let said = String::from_utf8(ran.stderr).unwrap();
-    assert_eq!(ran.status.code(), Some(1), "it goes on: {said}");
+    let stderr = String::from_utf8(ran.stderr).unwrap();
+    assert_eq!(ran.status.code(), Some(1), "it goes on: {stderr}");
     let acked = String::from_utf8(ran.stdout).unwrap();
     let last = acked.lines().last().map_or(0, |slot| slot.parse().unwrap());
-    (last, said)
+    (last, stderr)
 }
 
 /// The slots that are recovered from the data directory.
@@ -64,8 +64,8 @@ fn a_group_whose_sync_fails_once_is_never_acknowledged() {
     let dir = TempDir::new().unwrap();
     // A segment is synced once for each MiB of zeros, and at its end. Opening the directory takes
     // two syncs.
-    let (acked, said) = run(dir.path(), (SYNC, "100 00000001.seg"));
-    assert!(said.contains("00000001.seg can't be synced"), "{said}");
+    let (acked, stderr) = run(dir.path(), (SYNC, "100 00000001.seg"));
+    assert!(stderr.contains("00000001.seg can't be synced"), "{stderr}");
     assert!((50..100).contains(&acked), "{acked} are acknowledged");
     let found = recovered_slots(dir.path());
     // The next record may be there too, since it was stored.
@@ -76,8 +76,8 @@ fn a_group_whose_sync_fails_once_is_never_acknowledged() {
 fn a_promise_whose_sync_fails_once_is_never_acknowledged() {
     let dir = TempDir::new().unwrap();
     // Opening the directory takes four syncs, and the promise takes four.
-    let (acked, said) = run(dir.path(), (SYNC, "6 superblock"));
-    assert!(said.contains("superblock can't be synced"), "{said}");
+    let (acked, stderr) = run(dir.path(), (SYNC, "6 superblock"));
+    assert!(stderr.contains("superblock can't be synced"), "{stderr}");
     assert_eq!(acked, 0);
     assert_eq!(recovered_slots(dir.path()), []);
 }
@@ -105,10 +105,10 @@ fn a_spare_segment_that_is_not_synced_is_told_at_the_end() {
     });
 }
 
-/// Runs this test again in processes in which a sync fails. There it calls `what`.
-fn with_failing_sync(name: &str, syncs: &[&str], what: impl Fn()) {
+/// Runs this test again in processes in which a sync fails. There it calls `test`.
+fn with_failing_sync(name: &str, syncs: &[&str], test: impl Fn()) {
     if std::env::var_os(SYNC).is_some() {
-        return what();
+        return test();
     }
     let dir = TempDir::new().unwrap();
     for fails in syncs {
@@ -118,8 +118,8 @@ fn with_failing_sync(name: &str, syncs: &[&str], what: impl Fn()) {
             .env(SYNC, fails)
             .output()
             .unwrap();
-        let said = String::from_utf8_lossy(&ran.stdout);
-        assert!(ran.status.success() && said.contains("1 passed"), "{said}");
+        let stdout = String::from_utf8_lossy(&ran.stdout);
+        assert!(ran.status.success() && stdout.contains("1 passed"), "{stdout}");
     }
 }
 
@@ -138,12 +138,12 @@ fn spare_is_not_synced() {
     let dir = TempDir::new().unwrap();
     let data = dir.path().join("data");
     let mut disk = format_and_open(&data);
-    let asked = Instant::now();
+    let started = Instant::now();
     let failed = loop {
         if let Err(error) = disk.space() {
             break error;
         }
-        assert!(asked.elapsed() < Duration::from_secs(20), "it goes on");
+        assert!(started.elapsed() < Duration::from_secs(20), "it goes on");
         std::thread::park_timeout(Duration::from_millis(1));
     };
     assert!(failed.is_failed_sync(), "{failed}");
@@ -158,9 +158,9 @@ fn spare_is_not_synced() {
 #[test]
 fn room_that_ends_in_the_middle_of_a_segment_leaves_no_hole() {
     let dir = TempDir::new().unwrap();
-    let (acked, said) = run(dir.path(), (WRITE, "200 00000002.new"));
-    assert!(said.contains("no space for 2097152 bytes at"), "{said}");
-    assert!(said.contains("00000002.seg"), "{said}");
+    let (acked, stderr) = run(dir.path(), (WRITE, "200 00000002.new"));
+    assert!(stderr.contains("no space for 2097152 bytes at"), "{stderr}");
+    assert!(stderr.contains("00000002.seg"), "{stderr}");
     assert!(acked > 100, "{acked} are acknowledged");
     let wal = std::fs::read_dir(dir.path().join("data/wal")).unwrap();
     let names: Vec<_> = wal.map(|entry| entry.unwrap().file_name()).collect();

@@ -202,23 +202,23 @@ fn without_its_snapshot_a_log_that_begins_late_is_refused_by_name() {
     let mut bad = good.clone();
     bad[100] ^= 1;
     fs::write(path(50), &bad).unwrap();
-    let said = open(dir.path()).err().unwrap().to_string();
+    let message = open(dir.path()).err().unwrap().to_string();
     assert!(
-        said.contains(&format!("{}.snap: snapshot", id(50))) && said.contains("byte 48"),
-        "{said}"
+        message.contains(&format!("{}.snap: snapshot", id(50))) && message.contains("byte 48"),
+        "{message}"
     );
     assert_eq!(fs::read(path(50)).unwrap(), bad);
     // The newer snapshot is missing. The superblock still names it.
     fs::remove_file(path(50)).unwrap();
     let refused = open(dir.path()).err().unwrap();
-    let said = refused.to_string();
+    let message = refused.to_string();
     assert!(
         matches!(refused, DiskError::SnapshotMissing { .. }),
-        "{said}"
+        "{message}"
     );
     assert!(
-        said.contains("a snapshot of slot 50 or a later one"),
-        "{said}"
+        message.contains("a snapshot of slot 50 or a later one"),
+        "{message}"
     );
     fs::write(path(50), &good).unwrap();
     let (_, _, recovered, whole) = open_all(dir.path()).unwrap();
@@ -233,10 +233,10 @@ fn a_snapshot_that_a_caller_can_not_restore_is_refused_with_its_reason() {
     drop((disk, keeper));
     let mut opening = begin_opening(dir.path()).unwrap();
     let refused = opening.read_snapshot(|_| Err("of a later version".to_owned()));
-    let said = refused.unwrap_err().to_string();
+    let message = refused.unwrap_err().to_string();
     assert!(
-        said.ends_with("can't be restored: of a later version"),
-        "{said}"
+        message.ends_with("can't be restored: of a later version"),
+        "{message}"
     );
     let refused = opening.finish().err().unwrap();
     assert!(

@@ -38,14 +38,14 @@ impl KeyExpiryWarnings {
         if view.role != "leader" {
             return;
         }
-        let mut told = BTreeMap::new();
+        let mut warned_at = BTreeMap::new();
         for key in keys
             .into_iter()
             .filter(|key| key.is_expiring_soon(view.time))
         {
             let last = self.told.get(&key.hash).copied();
             let last = last.filter(|last| now.since(*last) < DAY);
-            told.insert(key.hash, last.unwrap_or(now));
+            warned_at.insert(key.hash, last.unwrap_or(now));
             if last.is_none() {
                 let (user, days) = (&key.user, key.until.since(view.time).as_secs() / 86_400);
                 let act = format!("tenure user key {}", shell_quote(user));
@@ -56,6 +56,6 @@ impl KeyExpiryWarnings {
                 );
             }
         }
-        self.told = told;
+        self.told = warned_at;
     }
 }

@@ -51,9 +51,9 @@ impl AuditLog {
         shared: &'a SharedConfig,
     ) -> impl Iterator<Item = &'a AppliedChange> + use<'a> {
         let newest = shared.version().change;
-        let told = self.configured.replace(newest);
-        shared.history().filter(move |past| match told {
-            Some(told) => past.mark.change > told,
+        let last_logged = self.configured.replace(newest);
+        shared.history().filter(move |past| match last_logged {
+            Some(last_logged) => past.mark.change > last_logged,
             None => past.mark.change == newest,
         })
     }
@@ -86,18 +86,18 @@ fn log_audit_line(audited: &AuditRecord) {
         } => (Some(user), Some(verb), lock.as_ref(), Some(zone)),
     };
     let (verb, lock) = (verb.map(|verb| verb.name()), lock.map(Key::to_string));
-    let what = match &audited.finding {
+    let message = match &audited.finding {
         AuditReason::Refused(forbidden) => format!("refused: {forbidden}"),
         AuditReason::Waived(forbidden) if forbidden.user == "anonymous" => {
             "allowed without an API key, which a port with TLS requires".to_owned()
         }
-        AuditReason::Waived(why) => format!("allowed, but refused once rights are on: {why}"),
-        AuditReason::Unknown(why) => format!("refused: {why}"),
+        AuditReason::Waived(reason) => format!("allowed, but refused once rights are on: {reason}"),
+        AuditReason::Unknown(reason) => format!("refused: {reason}"),
         AuditReason::Allowed { .. } => {
             return tracing::info!(target: "audit", user, from, verb, lock, zone, request, "allowed");
         }
     };
-    tracing::warn!(target: "audit", user, from, verb, lock, zone, request, "{what}");
+    tracing::warn!(target: "audit", user, from, verb, lock, zone, request, "{message}");
 }
 
 /// The lock that a refused request names.
@@ -119,7 +119,7 @@ fn log_user_change(shared: &SharedConfig, past: &AppliedChange) {
         let (verb, locks) = (right.verb.name(), format_pattern(&right.locks));
         format!("{verb} {locks} in {zone}")
     };
-    let what = match &past.change {
+    let message = match &past.change {
         Change::ApiKey { user, right, .. } => match right {
             None => format!("{user} has a new API key"),
             Some(right) => format!("{user} has a new API key, and may {}", may(right)),
@@ -145,7 +145,7 @@ fn log_user_change(shared: &SharedConfig, past: &AppliedChange) {
         | Change::Rate { .. } => return,
     };
     let user = &past.by;
-    tracing::info!(target: "audit", user, "users changed: {what}");
+    tracing::info!(target: "audit", user, "users changed: {message}");
 }
 
 #[cfg(test)]
@@ -186,7 +186,7 @@ mod tests {
         let shared = SharedConfig::genesis(ClusterId([1; 16]), vec![member]);
         let mut shared = shared.expect("one member is a cluster");
         let (mut audit, mut slots) = (AuditLog::default(), 1..);
-        let mut told = |changes: usize| {
+        let mut logged = |changes: usize| {
             for slot in slots.by_ref().take(changes) {
                 let change =
                     Change::Enforce([Enforcement::On, Enforcement::Warn][slot as usize % 2]);
@@ -196,6 +196,6 @@ mod tests {
             }
             audit.unlogged_changes(&shared).count()
         };
-        assert_eq!([told(1), told(2), told(0), told(1)], [1, 2, 0, 1]);
+        assert_eq!([logged(1), logged(2), logged(0), logged(1)], [1, 2, 0, 1]);
     }
 }

@@ -32,8 +32,8 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
                 "a server lost data that its disk had acknowledged: replace it. Its acknowledgements do not count"
             ),
             OperatorEvent::Epoch { membership } => log_new_epoch(&membership),
-            OperatorEvent::HandingOver { to, why } => {
-                tracing::info!(%to, ?why, "this leader transfers its lead");
+            OperatorEvent::HandingOver { to, why: reason } => {
+                tracing::info!(%to, why = ?reason, "this leader transfers its lead");
             }
             OperatorEvent::Decided { slot, took, traces } => log_traced_slot(slot, took, &traces),
             OperatorEvent::Ended(ended) => self.callers.metrics.zones.on_grant_ended(&ended),

@@ -77,9 +77,9 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
                 self.leaving = Some(clock::now().plus(SHUTDOWN_TIMEOUT));
                 self.stays = false;
             }
-            PeerEvent::Fail(why) => {
+            PeerEvent::Fail(error) => {
                 self.stopping = true;
-                self.failed = Some(why);
+                self.failed = Some(error);
             }
         }
         1
@@ -137,8 +137,8 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
                 }
             }
             CallerEvent::Gone { tag, returns } => {
-                if let Some(asked) = self.callers.abandon_request(tag, returns) {
-                    self.on_caller_gone((tag, asked), returns, intake);
+                if let Some(arrived) = self.callers.abandon_request(tag, returns) {
+                    self.on_caller_gone((tag, arrived), returns, intake);
                 }
             }
             CallerEvent::Drained(conn) => self.inputs.extend(self.callers.on_drained(conn)),
@@ -156,16 +156,16 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
                     authorities,
                 });
             }
-            CallerEvent::Age(than, tell) => {
-                self.asked_age.push((than.map(OldTokenCount::new), tell))
+            CallerEvent::Age(than, reply_to) => {
+                self.asked_age.push((than.map(OldTokenCount::new), reply_to))
             }
         }
     }
 
-    /// The caller of a request that came at `asked` is gone.
+    /// The caller of a request that came at `arrived` is gone.
     fn on_caller_gone(
         &mut self,
-        (tag, asked): (Tag, HostTime),
+        (tag, arrived): (Tag, HostTime),
         returns: bool,
         intake: &mut Intake,
     ) {
@@ -173,7 +173,7 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
             return;
         }
         let input = Input::Gone { tag, returns };
-        if asked == intake.now {
+        if arrived == intake.now {
             self.inputs.push(input); // its request is among these inputs
         } else {
             intake.gone.push(input);

@@ -52,12 +52,12 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
                     tracing::info!(%id, "a snapshot from another server was stored");
                     self.inputs.push(Input::SnapshotRestored { id, machine });
                 }
-                JobResult::Kept(id, SnapshotOutcome::Bad(why)) => {
-                    tracing::warn!(%id, %why, "another server sent a snapshot that does not match its id");
+                JobResult::Kept(id, SnapshotOutcome::Bad(reason)) => {
+                    tracing::warn!(%id, why = %reason, "another server sent a snapshot that does not match its id");
                     self.inputs.push(Input::SnapshotBad { id });
                 }
-                JobResult::Kept(id, SnapshotOutcome::GivenUp(why)) => {
-                    tracing::warn!(%id, %why, "a snapshot could not be stored: trying again");
+                JobResult::Kept(id, SnapshotOutcome::GivenUp(reason)) => {
+                    tracing::warn!(%id, why = %reason, "a snapshot could not be stored: trying again");
                     self.inputs.push(Input::SnapshotFailed { id });
                 }
                 JobResult::Loaded(id, index, loaded) => {

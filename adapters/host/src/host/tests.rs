@@ -41,8 +41,8 @@ fn a_query_about_age_is_answered_by_an_idle_server() {
     test(async {
         let rig = start_with(SyncMode::Inline, false, None, |host| spawn(host.run()));
         for _ in 0..3 {
-            let asked = clock::timeout(Duration::from_secs(5), rig.sender.count_older_than(None));
-            let answer = asked.await.expect("it does not wait for another event");
+            let query = clock::timeout(Duration::from_secs(5), rig.sender.count_older_than(None));
+            let answer = query.await.expect("it does not wait for another event");
             assert!(answer.is_err(), "the node of this test shows no state");
         }
     });
@@ -50,12 +50,12 @@ fn a_query_about_age_is_answered_by_an_idle_server() {
 
 /// A host whose loop does not run.
 fn stopped() -> (Rig, Host<Script, Disk, RecordingPeers>) {
-    let mut kept = None;
+    let mut captured = None;
     let rig = start_with(SyncMode::Inline, false, None, |host| {
-        kept = Some(host);
+        captured = Some(host);
         spawn(async { Ok(()) })
     });
-    (rig, kept.expect("it was made"))
+    (rig, captured.expect("it was made"))
 }
 
 /// The inputs of each round, until there are none.
@@ -82,8 +82,8 @@ fn a_renewal_and_another_zone_overtake_a_flood_that_keeps_its_order() {
         let (rig, mut host) = stopped();
         let conn = caller(&rig).await;
         let (zone, session) = (ZoneId::new(1), SessionId::new(1));
-        let ask = ClientRequest::KeepAlive { session };
-        let quiet = [Request { zone, ..request() }, Request { ask, ..request() }];
+        let renewal = ClientRequest::KeepAlive { session };
+        let quiet = [Request { zone, ..request() }, Request { ask: renewal, ..request() }];
         let all = (0..4000).map(|_| request()).chain(quiet);
         for (number, request) in (0..).zip(all) {
             conn.try_submit(number, request).expect("there is room");
@@ -114,9 +114,9 @@ fn a_flood_that_is_refused_leaves_room_for_a_renewal_and_another_zone() {
         };
         while is_taken(request()) {}
         let (zone, session) = (ZoneId::new(1), SessionId::new(1));
-        let ask = ClientRequest::KeepAlive { session };
+        let renewal = ClientRequest::KeepAlive { session };
         assert!(is_taken(Request { zone, ..request() }));
-        assert!(is_taken(Request { ask, ..request() }));
+        assert!(is_taken(Request { ask: renewal, ..request() }));
         rounds(&mut host);
         assert!(is_taken(request()));
     });
@@ -133,8 +133,8 @@ fn what_follows_a_request_reaches_the_node_after_it() {
         let rotated = rig.sender.rotate_secrets(Secrets::new([1; 32]), Vec::new());
         rotated.await.expect("the host exists");
         let zone = ZoneId::new(1);
-        let asked = other.try_submit(1000, Request { zone, ..request() });
-        asked.expect("there is room");
+        let submitted = other.try_submit(1000, Request { zone, ..request() });
+        submitted.expect("there is room");
         let last = [
             "request 998",
             "gone 998",
@@ -164,10 +164,10 @@ fn a_round_takes_few_large_messages() {
         for _ in 0..6 {
             let proposals = vec![proposal.clone(); 600];
             let message = Message::Forward { proposals };
-            let said = rig
+            let sent = rig
                 .sender
                 .send_peer_message(NodeId::new(2), Boot::new(1), message);
-            said.await.expect("the host exists");
+            sent.await.expect("the host exists");
         }
         let rounds: Vec<usize> = rounds(&mut host).iter().map(Vec::len).collect();
         assert_eq!(rounds, [2, 2, 2]);

@@ -46,15 +46,15 @@ mod tests {
     #[test]
     fn a_long_round_is_shown_for_at_least_one_minute_and_at_most_two() {
         let mut longest = LongestRound::new(&Registry::new());
-        let mut shown_after = |second, took_ms| {
+        let mut gauge_after = |second, took_ms| {
             let began = HostTime::ZERO.plus(Duration::from_secs(second));
             longest.observe(began, began.plus(Duration::from_millis(took_ms)));
             (longest.gauge.get() * 1000.0).round() as u64
         };
-        assert_eq!(shown_after(0, 1), 1);
-        assert_eq!(shown_after(59, 300), 300);
-        assert_eq!(shown_after(61, 2), 300);
-        assert_eq!(shown_after(120, 1), 300);
-        assert_eq!(shown_after(122, 1), 2);
+        assert_eq!(gauge_after(0, 1), 1);
+        assert_eq!(gauge_after(59, 300), 300);
+        assert_eq!(gauge_after(61, 2), 300);
+        assert_eq!(gauge_after(120, 1), 300);
+        assert_eq!(gauge_after(122, 1), 2);
     }
 }

@@ -44,7 +44,7 @@ impl PerZoneMetrics {
             || Histogram::with_opts(HistogramOpts::new("nowhere", "Not exported.")).expect(VALID);
         let help = "Ended grants, by how they ended.";
         let ended = register_counters(registry, "tenure_grants_ended_total", help, "how");
-        let ended = |what: LockEventKind| ended.with_label_values(&[what.name()]);
+        let ended = |kind: LockEventKind| ended.with_label_values(&[kind.name()]);
         Self {
             waits: histogram(
                 "tenure_line_wait_duration_seconds",

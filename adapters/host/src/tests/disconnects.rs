@@ -16,19 +16,19 @@ fn the_node_learns_of_hang_ups_before_the_decisions_of_the_same_round() {
         rig.events.wait_for("seal", 1).await;
         // The host does not run before this task waits, so all of this is one round.
         let word = Message::CatchUp { from: Slot::new(1) };
-        let said = rig
+        let sent = rig
             .sender
             .send_peer_message(NodeId::new(2), Boot::new(1), word)
             .await;
-        said.expect("the host runs");
+        sent.expect("the host runs");
         conn.try_submit(2, request()).expect("there is room");
         conn.abandon_request(2, false).await;
         conn.abandon_request(1, false).await;
         rig.events.wait_for("gone 2", 1).await;
-        let told = rig.events.all().into_iter();
-        let told = told.filter(|event| event.starts_with("gone") || event == "heard");
-        let told: Vec<String> = told.collect();
+        let events = rig.events.all().into_iter();
+        let events = events.filter(|event| event.starts_with("gone") || event == "heard");
+        let events: Vec<String> = events.collect();
         // The second request is in this round too, and must come before its end.
-        assert_eq!(told, ["gone 1", "heard", "gone 2"]);
+        assert_eq!(events, ["gone 1", "heard", "gone 2"]);
     });
 }

@@ -63,10 +63,10 @@ struct Disk {
 }
 
 impl Disk {
-    fn job<T: Default>(&self, what: &'static str) -> DiskJob<T> {
+    fn job<T: Default>(&self, name: &'static str) -> DiskJob<T> {
         let disk = self.clone();
         Box::new(move || {
-            disk.events.add(format!("begins {what}"));
+            disk.events.add(format!("begins {name}"));
             let result = lock(&disk.results).recv_timeout(Duration::from_secs(20));
             result.map_err(io::Error::other)?.map(|()| T::default())
         })
@@ -135,9 +135,9 @@ impl Rig {
     }
 
     /// Checks that the loop runs while the job hangs, and lets the job end.
-    async fn finish(&self, what: &str) {
-        let done = format!("done {what}");
-        self.events.wait_for(&format!("begins {what}"), 1).await;
+    async fn finish(&self, name: &str) {
+        let done = format!("done {name}");
+        self.events.wait_for(&format!("begins {name}"), 1).await;
         self.round([]).await;
         assert_eq!(self.events.count(&done), 0);
         self.results.send(Ok(())).expect("the disk lives");
@@ -150,7 +150,7 @@ fn run<F: Future<Output = ()> + Send>(
     body: impl FnOnce(Rig) -> F,
 ) -> Option<Result<(), HostError>> {
     let events = Events::default();
-    let ((want, wants), (results, gate)) = (channel(), channel());
+    let ((output_tx, output_rx), (results, gate)) = (channel(), channel());
     let (sender, inbox) = NodeSender::new();
     let disk = Disk {
         events: events.clone(),
@@ -165,11 +165,11 @@ fn run<F: Future<Output = ()> + Send>(
     let body = body(Rig {
         events: events.clone(),
         sender,
-        want,
+        want: output_tx,
         results,
         lacks_segment: Arc::clone(&disk.lacks_segment),
     });
-    let node = Script(events.clone(), wants);
+    let node = Script(events.clone(), output_rx);
     let host = Host::new(node, disk, RecordingPeers(events), inbox, options);
     let ran = standby::block_on(async {
         select! { biased;

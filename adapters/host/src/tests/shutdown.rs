@@ -25,8 +25,8 @@ fn a_server_that_stops_owes_no_answers() {
     test(async {
         let (rig, _conn) = stopping_host().await;
         // The request to stop is taken before this.
-        let told = rig.sender.report_link_state(NodeId::new(2), true).await;
-        told.expect("it still runs");
+        let reported = rig.sender.report_link_state(NodeId::new(2), true).await;
+        reported.expect("it still runs");
         rig.events.wait_for("promised", 1).await;
         assert!(!rig.end.is_finished(), "the disk has not answered yet");
         rig.let_sync.send(Ok(())).expect("the disk lives");
@@ -114,8 +114,8 @@ fn a_server_of_another_role_answers_and_waits_for_its_disk() {
             let rig = host_changing_role(reason).await;
             assert_eq!(rig.events.count(&format!("reply {HALTING}")), 1);
             // It still takes input, and does not stop.
-            let told = rig.sender.report_link_state(NodeId::new(2), true).await;
-            told.expect("it still runs");
+            let reported = rig.sender.report_link_state(NodeId::new(2), true).await;
+            reported.expect("it still runs");
             rig.events.wait_for("promised", 1).await;
             assert!(!rig.end.is_finished(), "the disk has not answered yet");
             // The group, its trailing seal, and more if a slow machine splits them.

@@ -57,12 +57,12 @@ struct GatedSnapshots {
 }
 
 impl GatedSnapshots {
-    fn wait(&self, what: &str) -> io::Result<SnapshotOutcome> {
-        self.events.add(format!("begins {what}"));
+    fn wait(&self, name: &str) -> io::Result<SnapshotOutcome> {
+        self.events.add(format!("begins {name}"));
         // After the test all jobs end.
-        let kept = self.may.recv().unwrap_or(Ok(SnapshotOutcome::Durable));
-        self.events.add(format!("ends {what}"));
-        kept
+        let outcome = self.may.recv().unwrap_or(Ok(SnapshotOutcome::Durable));
+        self.events.add(format!("ends {name}"));
+        outcome
     }
 }
 
@@ -160,11 +160,11 @@ struct Rig {
 impl Rig {
     fn start() -> Self {
         let events = Events::default();
-        let (want, wants) = channel();
+        let (output_tx, output_rx) = channel();
         let (let_end, may) = channel();
         let node = Script {
             events: events.clone(),
-            wants,
+            wants: output_rx,
         };
         let keeper = GatedSnapshots {
             events: events.clone(),
@@ -184,7 +184,7 @@ impl Rig {
         Self {
             events,
             sender,
-            want,
+            want: output_tx,
             may: let_end,
             end: spawn(host.run()),
         }
@@ -199,8 +199,8 @@ impl Rig {
         linked.expect("the host runs");
     }
 
-    fn finish_job(&self, kept: io::Result<SnapshotOutcome>) {
-        self.may.send(kept).expect("the keeper lives");
+    fn finish_job(&self, outcome: io::Result<SnapshotOutcome>) {
+        self.may.send(outcome).expect("the keeper lives");
     }
 }
 
@@ -258,11 +258,11 @@ fn a_snapshot_is_written_beside_the_loop() {
             rig.finish_job(Ok(SnapshotOutcome::Durable));
         }
         rig.events.wait_for("durable", 1).await;
-        let told = rig.events.all();
-        let place = |what: &str| told.iter().position(|event| event == what);
-        assert!(place("stored 0") < place("stored 1") && place("stored 1") < place("durable"));
+        let events = rig.events.all();
+        let position = |name: &str| events.iter().position(|event| event == name);
+        assert!(position("stored 0") < position("stored 1") && position("stored 1") < position("durable"));
         assert!(
-            place("ends done") < place("durable"),
+            position("ends done") < position("durable"),
             "it is said only then"
         );
     });
@@ -338,9 +338,9 @@ fn a_disk_that_fails_under_a_snapshot_stops_the_server() {
         rig.finish_job(Ok(SnapshotOutcome::Durable));
         rig.finish_job(Err(io::Error::other("no more")));
         let ended = rig.end.await.expect("it does not panic");
-        let said = ended.expect_err("it must not go on").to_string();
+        let message = ended.expect_err("it must not go on").to_string();
         assert_eq!(
-            said,
+            message,
             "stopped, because the log can't be made durable: no more"
         );
         assert_eq!(rig.events.count("durable"), 0);
@@ -361,10 +361,10 @@ fn a_disk_is_closed_when_no_thread_makes_a_snapshot_there_any_more() {
         rig.emit(vec![Output::Halt { reason }]).await;
         let end = rig.end.await.expect("the task lives");
         assert!(matches!(end, Err(HostError::Halt(_))), "{end:?}");
-        let told = rig.events.all();
-        let place = |what: &str| told.iter().position(|event| event == what);
-        let ended = place("keeper ends").expect("it is waited for");
-        assert!(Some(ended) < place("close"), "{told:?}");
+        let events = rig.events.all();
+        let position = |name: &str| events.iter().position(|event| event == name);
+        let ended = position("keeper ends").expect("it is waited for");
+        assert!(Some(ended) < position("close"), "{events:?}");
     });
 }
 
@@ -389,10 +389,10 @@ fn a_promise_waits_for_a_truncation_and_the_next_one_for_both() {
         rig.events.wait_for("begins truncate 7", 1).await;
         rig.finish_job(Ok(SnapshotOutcome::Durable));
         rig.events.wait_for("truncated 7", 1).await;
-        let told = rig.events.all();
-        let place = |what: &str| told.iter().position(|event| event == what);
-        assert!(place("truncated 5") < place("promise 1"));
-        assert!(place("promise 1") < place("begins truncate 7"));
+        let events = rig.events.all();
+        let position = |name: &str| events.iter().position(|event| event == name);
+        assert!(position("truncated 5") < position("promise 1"));
+        assert!(position("promise 1") < position("begins truncate 7"));
         assert_eq!(rig.events.count("begins truncate 6"), 0);
     });
 }

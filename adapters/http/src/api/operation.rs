@@ -130,19 +130,19 @@ pub(crate) async fn run_handler<P: Params, F: Future<Output = HandlerResult>>(
 impl ApiOperation {
     /// Answers a request.
     pub(crate) async fn handle_request(&self, context: Context, body: Body) -> HandlerResult {
-        let mut said = Bytes::new();
+        let mut bytes = Bytes::new();
         if self.has_fields() {
             // The client relies on its condition, so one without effect is refused.
             let has_condition = context.headers().contains_key(IF_MATCH);
             let is_ignored = has_condition && !self.headers.contains(&"If-Match");
             refuse_if(is_ignored, "If-Match", "this request supports no condition")?;
-            said = read_body(body, self.body_bytes_max, BODY_TIMEOUT).await?;
+            bytes = read_body(body, self.body_bytes_max, BODY_TIMEOUT).await?;
         }
         // The answers to changes are small, and health checks and operators must not wait for room.
         if self.method != "GET" || !is_zone_scoped(self.path) {
-            return (self.handler)(context, said).await;
+            return (self.handler)(context, bytes).await;
         }
-        let build = |is_repeated| (self.handler)(context.for_attempt(is_repeated), said.clone());
+        let build = |is_repeated| (self.handler)(context.for_attempt(is_repeated), bytes.clone());
         let limit = &context.state().answer_limit;
         limit.build_within_limit(context.zone(), build).await
     }
@@ -169,8 +169,8 @@ impl ApiOperation {
 
     /// The fields that the document lists. The others have a header.
     pub(crate) fn documented_fields(&self) -> impl Iterator<Item = &'static str> {
-        let is_told = |name: &&str| IN_HEADER.iter().all(|(field, _)| field != name);
-        self.fields.iter().copied().filter(is_told)
+        let is_listed = |name: &&str| IN_HEADER.iter().all(|(field, _)| field != name);
+        self.fields.iter().copied().filter(is_listed)
     }
 
     /// The headers that it reads.
@@ -246,19 +246,19 @@ impl ApiOperation {
     }
 
     fn openapi_parameters(&self) -> Vec<Value> {
-        let places = self.path_parameters().map(|name| ("path", name));
+        let in_path = self.path_parameters().map(|name| ("path", name));
         let headers = self.all_headers().map(|name| ("header", name));
-        let is_asked = !self.has_body();
+        let has_query = !self.has_body();
         let query = self
             .documented_fields()
-            .filter(|_| is_asked)
+            .filter(|_| has_query)
             .map(|name| ("query", name));
-        let all = places.chain(headers).chain(query);
-        let parameter = |(place, name)| {
-            let is_needed = place == "path" || self.needs.contains(&name);
-            let is_shown = is_needed || self.shows.contains(&name);
+        let all = in_path.chain(headers).chain(query);
+        let parameter = |(location, name)| {
+            let is_needed = location == "path" || self.needs.contains(&name);
+            let in_example = is_needed || self.shows.contains(&name);
             self.field_spec(name)
-                .openapi_parameter(place, is_needed, is_shown)
+                .openapi_parameter(location, is_needed, in_example)
         };
         all.map(parameter).collect()
     }
@@ -283,10 +283,10 @@ impl ApiOperation {
 
     /// The fields of its example, without those in the address and the headers.
     pub(crate) fn example_body(&self) -> Map<String, Value> {
-        let is_shown = |name: &&str| self.needs.contains(name) || self.shows.contains(name);
+        let in_example = |name: &&str| self.needs.contains(name) || self.shows.contains(name);
         let example = |name: &str| (name.to_owned(), self.field_spec(name).example());
         self.documented_fields()
-            .filter(is_shown)
+            .filter(in_example)
             .map(example)
             .collect()
     }

@@ -109,9 +109,9 @@ impl Router {
                 );
                 Err(Problem::new(codes::BUSY, detail))
             }
-            Self::Waiting(why) => match head.parts.uri.path() {
+            Self::Waiting(reason) => match head.parts.uri.path() {
                 "/healthz" => serve_page(&head.parts, || Ok(healthy_response())),
-                _ => Err(Problem::new(codes::NOT_READY, why.borrow().clone())),
+                _ => Err(Problem::new(codes::NOT_READY, reason.borrow().clone())),
             },
         }
     }

@@ -210,10 +210,10 @@ impl<'a> MemberBody<'a> {
 impl NextBody {
     const fn from_planned_role(next: PlannedRole) -> Self {
         match next {
-            PlannedRole::Become(wanted) => Self::Become(role_name(wanted)),
+            PlannedRole::Become(role) => Self::Become(role_name(role)),
             PlannedRole::Leave => Self::Leave {},
             PlannedRole::MakeRoomFor(node) => Self::MakeRoomFor(node.get()),
-            PlannedRole::Ask(wanted) => Self::Ask(role_name(wanted)),
+            PlannedRole::Ask(role) => Self::Ask(role_name(role)),
         }
     }
 }
@@ -239,9 +239,9 @@ impl<'a> ChangeBody<'a> {
                 leader_location: &policy.leader_location,
             },
             Change::Add(member) => Self::Add(MemberBody::of(member)),
-            Change::Role { node, role: wanted } => Self::Role {
+            Change::Role { node, role: role } => Self::Role {
                 id: node.get(),
-                role: role_name(*wanted),
+                role: role_name(*role),
             },
             Change::Remove { node } => Self::Remove { id: node.get() },
             Change::Replace { old, new } => Self::Replace {
@@ -250,11 +250,11 @@ impl<'a> ChangeBody<'a> {
             },
             Change::Invite {
                 secret_hash: _,
-                role: wanted,
+                role: role,
                 approve,
                 ttl_ms,
             } => Self::Invite {
-                role: role_name(*wanted),
+                role: role_name(*role),
                 approve: *approve,
                 ttl_ms: *ttl_ms,
             },

@@ -90,7 +90,7 @@ async fn stream_events(
 ) {
     let certificate = context.certificate();
     let client = (context.identity(), context.zone());
-    while let Ok(place) = pages.reserve().await {
+    while let Ok(permit) = pages.reserve().await {
         let build = |_| next_page(&context, &client, &query);
         let page = select! { biased;
             () = pages.closed() => return,
@@ -101,7 +101,7 @@ async fn stream_events(
             return;
         };
         query.after = Some(page.upto);
-        place.send(sign.events_or_heartbeat(page));
+        permit.send(sign.events_or_heartbeat(page));
     }
 }
 
@@ -125,14 +125,14 @@ async fn next_page(
 ) -> Result<EventText, Problem> {
     let since = clock::now();
     // The listener whose request this one shares may have disconnected meanwhile.
-    let asked = async {
+    let fetch = async {
         let wait = HEARTBEAT_INTERVAL.saturating_sub(clock::now().since(since));
         poll_events(context, query, wait).await.ok()
     };
     let page = context
         .state()
         .pages
-        .get_or_fetch(client, query, asked)
+        .get_or_fetch(client, query, fetch)
         .await;
     page.ok_or_else(|| Problem::from_failure(&Failure::Busy))
 }
@@ -171,9 +171,9 @@ async fn poll_events(
     query: &EventQuery,
     wait: Duration,
 ) -> Result<EventText, Problem> {
-    let (what, wait_ms) = (Watched::Locks(query.clone()), millis(wait));
+    let (target, wait_ms) = (Watched::Locks(query.clone()), millis(wait));
     match context
-        .query_node(ClientRequest::Watch(Watch { what, wait_ms }))
+        .query_node(ClientRequest::Watch(Watch { what: target, wait_ms }))
         .await?
     {
         Reply::Events { page, stamp, .. } => Ok(EventText {

@@ -60,7 +60,7 @@ pub(super) async fn list_page(context: Context, fields: Box<Events>) -> HandlerR
         after: fields.since,
         limit: fields.limit.unwrap_or(PAGE_DEFAULT),
     };
-    let ask = match fields.wait.map_or(0, ParsedDuration::as_ms) {
+    let request = match fields.wait.map_or(0, ParsedDuration::as_ms) {
         0 => Query::Events(query).ask(fields.stale.unwrap_or_default()),
         // A second wait would begin after the events that have ended the first.
         _ if query.after.is_none() && context.is_repeated() => return Err(memory_full_error()),
@@ -70,8 +70,8 @@ pub(super) async fn list_page(context: Context, fields: Box<Events>) -> HandlerR
         }),
     };
     // Only this server answers a request that waits.
-    let is_stale = matches!(ask, ClientRequest::Stale(_) | ClientRequest::Watch(_));
-    match context.query_node(ask).await? {
+    let is_stale = matches!(request, ClientRequest::Stale(_) | ClientRequest::Watch(_));
+    match context.query_node(request).await? {
         Reply::Events { page, slot, stamp } => Ok(mark_if_stale(
             ok_at_slot(slot, &EventsBody::of(&page, stamp)),
             is_stale,

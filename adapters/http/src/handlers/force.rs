@@ -78,14 +78,14 @@ async fn force_end_grant(
     let fence = fence.or(expected).ok_or_else(missing)?;
     let key = context.lock_key();
     let others = fetch_other_locks(&context, &key, fence).await?;
-    let ask = ClientRequest::Force(command::Force {
+    let request = ClientRequest::Force(command::Force {
         key: key.clone(),
         fence,
         after_ms,
         cause: operator_cause(&context, cause)?,
     });
     let decided = context
-        .submit_change(context.idempotency_identity()?, ask)
+        .submit_change(context.idempotency_identity()?, request)
         .await?;
     respond!(decided, Answer::Forced { fence, holder, remaining_ms, hard } =>
         ForcedBody::of(&key, fence, hard, &holder, remaining_ms, &others))
@@ -112,12 +112,12 @@ async fn fetch_other_locks(
 /// Ends another client's session at once.
 pub(crate) async fn kill_session(context: Context, fields: Box<KillParams>) -> HandlerResult {
     require_hard_flag(fields.hard)?;
-    let ask = ClientRequest::Kill(command::Kill {
+    let request = ClientRequest::Kill(command::Kill {
         session: context.session_in_path()?,
         cause: operator_cause(&context, (fields.by, fields.reason))?,
     });
     let decided = context
-        .submit_change(context.idempotency_identity()?, ask)
+        .submit_change(context.idempotency_identity()?, request)
         .await?;
     respond!(decided, Answer::Killed { session, identifier, remaining_ms } =>
         KilledBody::of(session, &identifier, remaining_ms))

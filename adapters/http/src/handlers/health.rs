@@ -68,14 +68,14 @@ pub(crate) async fn check_readiness(context: &Context) -> Result<Slot, Problem> 
 }
 
 async fn check_serving(context: &Context) -> Result<Slot, Problem> {
-    let ask = if context.config().takes_clients() {
+    let request = if context.config().takes_clients() {
         ClientRequest::Read(Query::Inspect {
             key: probe_lock_key(),
         })
     } else {
         ClientRequest::Read(Query::Config)
     };
-    match context.query_node(ask).await? {
+    match context.query_node(request).await? {
         Reply::Config { slot, .. } | Reply::Lock { slot, .. } => Ok(slot),
         reply => Err(reply_to_problem(reply)),
     }
@@ -92,8 +92,8 @@ impl Context {
             is_stale: true,
         });
         let problem = refused.await.err()?;
-        let is_told = problem.has_code(codes::NOT_READY) || problem.has_code(codes::DISK_FULL);
-        is_told.then_some(problem)
+        let is_relevant = problem.has_code(codes::NOT_READY) || problem.has_code(codes::DISK_FULL);
+        is_relevant.then_some(problem)
     }
 }
 

@@ -120,21 +120,21 @@ pub(crate) async fn list(context: Context, fields: Box<LimitsParams>) -> Handler
 pub(crate) async fn show(context: Context, fields: Box<Inspect>) -> HandlerResult {
     let is_stale = fields.stale.unwrap_or_default();
     let (page, slot) = read_named_limit(&context, is_stale).await?;
-    let shown = limit_response(StatusCode::OK, &page, slot, Vec::new())?;
-    Ok(mark_if_stale(shown, is_stale))
+    let response = limit_response(StatusCode::OK, &page, slot, Vec::new())?;
+    Ok(mark_if_stale(response, is_stale))
 }
 
 /// Adds a limit or an override, or changes its maximum.
-pub(crate) async fn put(context: Context, given: Box<LimitOrRule>) -> HandlerResult {
+pub(crate) async fn put(context: Context, params: Box<LimitOrRule>) -> HandlerResult {
     let name = limit_name_in_path(&context)?;
     let is_other = |named: &String| name.rsplit('/').next() != Some(named);
-    let is_other = given.name.as_ref().is_some_and(is_other);
+    let is_other = params.name.as_ref().is_some_and(is_other);
     refuse_if(is_other, "Name", "it differs from the name in the address")?;
     let detail = "the pairs that a claim must have are required, such as user,kind=build";
-    let group = given.fields.group;
+    let group = params.fields.group;
     let group = group.ok_or_else(|| Problem::missing("group", detail))?;
     let detail = "the most permits at once are required: a number, or none";
-    let max = given.fields.max;
+    let max = params.fields.max;
     let max = max.ok_or_else(|| Problem::missing("max", detail))?;
     let set = ClientRequest::SetLimit { name, group, max };
     let status = match context
@@ -262,7 +262,7 @@ async fn query_limits(
         .await?
     {
         Reply::Limits { page, slot, .. } => Ok((
-            page.map_err(|why| Problem::from_refusal(why, None, slot))?,
+            page.map_err(|refusal| Problem::from_refusal(refusal, None, slot))?,
             slot,
         )),
         reply => Err(reply_to_problem(reply)),
@@ -272,10 +272,10 @@ async fn query_limits(
 /// The name of the limit in the address, or of the override as `LIMIT/OVERRIDE`.
 fn limit_name_in_path(context: &Context) -> Result<String, Problem> {
     let (limit, of_override) = context.path_names()?;
-    check_name(&limit).map_err(|why| Problem::bad_value("name", why))?;
+    check_name(&limit).map_err(|reason| Problem::bad_value("name", reason))?;
     let Some(name) = of_override else {
         return Ok(limit);
     };
-    check_name(&name).map_err(|why| Problem::bad_value("override", why))?;
+    check_name(&name).map_err(|reason| Problem::bad_value("override", reason))?;
     Ok(format!("{limit}/{name}"))
 }

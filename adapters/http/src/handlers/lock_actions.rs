@@ -73,9 +73,9 @@ pub(crate) async fn resize(context: Context, fields: Box<ResizeParams>) -> Handl
     let capacity = fields.capacity;
     let capacity = capacity.ok_or_else(|| Problem::missing("capacity", "how many?"))?;
     let key = context.lock_key();
-    let ask = ClientRequest::Resize { key, capacity };
+    let request = ClientRequest::Resize { key, capacity };
     let decided = context
-        .submit_change(context.idempotency_identity()?, ask)
+        .submit_change(context.idempotency_identity()?, request)
         .await?;
     respond!(decided, Answer::Resized { capacity } => ResizedBody::of(&context.lock_key(), capacity))
 }
@@ -104,14 +104,14 @@ pub(crate) async fn verify(context: Context, fields: Box<VerifyParams>) -> Handl
     }
     context.retry_identity((fields.session, None, None)).await?;
     let bound = token.and_then(|token| token.key);
-    let ask = ClientRequest::Read(Query::Verify(input::Verify {
+    let request = ClientRequest::Read(Query::Verify(input::Verify {
         key: context.lock_key(),
         fence,
         bound,
         token: token.map(|token| token.token),
-        session: fields.session.map(|shown| shown.session),
+        session: fields.session.map(|presented| presented.session),
     }));
-    match context.query_node(ask).await? {
+    match context.query_node(request).await? {
         Reply::Verdict { verdict, slot, .. } => {
             let held = verdict.held.as_ref().filter(|_| signs);
             let (config, keyring) = (context.config(), context.state().keyring.current());

@@ -295,10 +295,10 @@ pub(crate) fn grant_response(
 pub(crate) fn ticket_response(
     ticket: TicketId,
     position: Option<u64>,
-    is_kept: bool,
+    is_retryable: bool,
     slot: Slot,
 ) -> Response {
-    let body = TicketBody::of(ticket, position, is_kept);
+    let body = TicketBody::of(ticket, position, is_retryable);
     json_response(StatusCode::ACCEPTED, JSON, Some(slot), &body)
 }
 

@@ -64,11 +64,11 @@ pub(crate) async fn acquire_lock_set(
         refuse_if(key.is_some(), "public_key", detail)?;
         require_sequence_number(client)?;
     }
-    let (is_kept, is_async) = (
+    let (is_retryable, is_async) = (
         client != RetryIdentity::None,
         claim.r#async.unwrap_or_default(),
     );
-    if is_async && !is_kept {
+    if is_async && !is_retryable {
         let detail = "`async` needs a key: the same request with it gets the final answer";
         return Err(Problem::missing("Idempotency-Key", detail));
     }
@@ -76,7 +76,7 @@ pub(crate) async fn acquire_lock_set(
     let limited = claim.limits.clone();
     let acquire = claim.into_acquire(locks, &context)?;
     let detail = "a lock with ttl=connection can't have a key, a session or `async`";
-    let is_bound = is_async || key.is_some() || is_kept;
+    let is_bound = is_async || key.is_some() || is_retryable;
     refuse_if(is_connected && is_bound, "ttl", detail)?;
     let warnings = match limited {
         Some(pairs) if context.is_dry_run() => {
@@ -92,7 +92,7 @@ pub(crate) async fn acquire_lock_set(
     let mut call = context.start_call(client, ClientRequest::Acquire(acquire))?;
     call.key = key;
     let first = context.await_first_answer(&mut call).await?;
-    let waits = (is_kept, is_async);
+    let waits = (is_retryable, is_async);
     context
         .await_claim(call, first, wait_ms, waits, warnings)
         .await
@@ -118,11 +118,11 @@ pub(crate) async fn renew(context: Context, mut fields: Box<RenewParams>) -> Han
     )?;
     let mut warnings = Vec::new();
     let context = context.with_previous_renewal(fields.follows);
-    let ask = ClientRequest::Renew {
+    let request = ClientRequest::Renew {
         proof: context.grant_proof(fields.token, fields.signature, fields.session)?,
         ttl_ms: fields.ttl.map(lease_ms).transpose()?,
     };
-    let decided = context.submit_change(RetryIdentity::None, ask).await?;
+    let decided = context.submit_change(RetryIdentity::None, request).await?;
     respond!(decided, Answer::Renewed { fence, ttl_ms, revoked_ms, renewal, remaining_ms } => {
         if let (Some(_), Some(_), Some(number)) = (fields.ttl, remaining_ms, renewal) {
             warnings.push(format!(
@@ -164,8 +164,8 @@ async fn convert(context: Context, locks: LockSet, fields: Box<RenewParams>) -> 
     let client = context.retry_identity(numbered).await?;
     let proof = context.grant_proof(fields.token, fields.signature, fields.session)?;
     let wait_ms = fields.wait.map_or(0, ParsedDuration::as_ms);
-    let ask = ClientRequest::Convert(proof.convert(locks.clone(), wait_ms));
-    let mut call = context.start_call(client, ask)?;
+    let request = ClientRequest::Convert(proof.convert(locks.clone(), wait_ms));
+    let mut call = context.start_call(client, request)?;
     call.key = fields.token.and_then(|token| token.key);
     match context.await_first_answer(&mut call).await? {
         (Answer::Converted { fence }, _, slot) => {
@@ -181,13 +181,13 @@ async fn convert(context: Context, locks: LockSet, fields: Box<RenewParams>) -> 
 }
 
 pub(crate) async fn release(context: Context, fields: Box<ReleaseParams>) -> HandlerResult {
-    let ask = ClientRequest::Release {
+    let request = ClientRequest::Release {
         proof: context.grant_proof(fields.token, fields.signature, fields.session)?,
         all: fields.all_entries.unwrap_or_default(),
     };
     let numbered = (fields.session, fields.seq, fields.done_through);
     let client = context.retry_identity(numbered).await?;
-    let decided = context.submit_change(client, ask).await?;
+    let decided = context.submit_change(client, request).await?;
     respond!(decided, Answer::Released { fence, already, entered } =>
         ReleasedBody::of(&context.lock_key(), fence, already, entered))
 }

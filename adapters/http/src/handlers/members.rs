@@ -125,10 +125,10 @@ async fn change_member(
 pub(crate) async fn change_addresses(context: Context, fields: Box<Places>) -> HandlerResult {
     let node = member_id_in_path(&context)?;
     let by = fields.by;
-    let places = [fields.peer, fields.client, fields.http, fields.location];
+    let addresses = [fields.peer, fields.client, fields.http, fields.location];
     let change = |shared: &SharedConfig| {
         let mut member = find_member(shared, node)?.clone();
-        set_addresses(&mut member, places);
+        set_addresses(&mut member, addresses);
         Ok(Change::Member(member))
     };
     context.change_and_respond(by, change).await
@@ -197,15 +197,15 @@ pub(crate) async fn join(context: Context, fields: Box<JoinParams>) -> HandlerRe
     let from = context.client_ip();
     answer_join(context, fields).await.inspect_err(|problem| {
         if WRONG.into_iter().any(|code| problem.has_code(code)) {
-            let why = format!("an invitation: {}", problem.detail());
-            log_refused_credential(from, &why);
+            let reason = format!("an invitation: {}", problem.detail());
+            log_refused_credential(from, &reason);
         }
     })
 }
 
 async fn answer_join(context: Context, fields: Box<JoinParams>) -> HandlerResult {
-    let places = [fields.peer, fields.client, fields.http, fields.location];
-    let member = member_from_addresses(places)?;
+    let addresses = [fields.peer, fields.client, fields.http, fields.location];
+    let member = member_from_addresses(addresses)?;
     let (state, level) = (context.state(), fields.level);
     let (shared, node, slot, token_key) = match (fields.secret, fields.id) {
         // The secret proves that the server may join.
@@ -222,7 +222,7 @@ async fn answer_join(context: Context, fields: Box<JoinParams>) -> HandlerResult
             let (shared, used, slot, now) =
                 admit_by_invitation(&context.for_internal_query(), hash, member, level).await?;
             let admitted = check_admitted(&shared, used, now);
-            let told = cluster.filter(|_| admitted.is_ok());
+            let tls_info = cluster.filter(|_| admitted.is_ok());
             // A server with the token key may read the configuration without its invitation.
             if !matches!(
                 context.principal(),
@@ -230,7 +230,7 @@ async fn answer_join(context: Context, fields: Box<JoinParams>) -> HandlerResult
             ) {
                 admitted?;
             }
-            let token_key = told.and_then(|secure| secure.token_key);
+            let token_key = tls_info.and_then(|secure| secure.token_key);
             let token_key = token_key.map(|text| text.to_string());
             (shared, used.node, slot, token_key)
         }
@@ -337,9 +337,9 @@ fn set_addresses(member: &mut Member, [peer, client, http, location]: MemberAddr
 }
 
 /// A new member, which has at least an address for its peers.
-fn member_from_addresses(places: MemberAddresses) -> Result<Member, Problem> {
+fn member_from_addresses(addresses: MemberAddresses) -> Result<Member, Problem> {
     let mut member = Member::default();
-    set_addresses(&mut member, places);
+    set_addresses(&mut member, addresses);
     if member.peer.is_empty() {
         let detail = "the address for other servers is required";
         return Err(Problem::missing("peer", detail));
@@ -401,8 +401,8 @@ async fn add_or_replace(
     fields: Box<NewMember>,
     old: Option<NodeId>,
 ) -> HandlerResult {
-    let places = [fields.peer, fields.client, fields.http, fields.location];
-    let mut member = member_from_addresses(places)?;
+    let addresses = [fields.peer, fields.client, fields.http, fields.location];
+    let mut member = member_from_addresses(addresses)?;
     member.role = fields.role.unwrap_or_default();
     if !context.is_dry_run() {
         let (shared, slot, _) = context.read_config(false).await?;
@@ -469,8 +469,8 @@ async fn admit_by_invitation(
                 member: member.clone(),
             },
         };
-        let ask = ClientRequest::Admin(Admin::Configure(configure));
-        match context.submit_change(RetryIdentity::None, ask).await? {
+        let request = ClientRequest::Admin(Admin::Configure(configure));
+        match context.submit_change(RetryIdentity::None, request).await? {
             // Read the configuration again, so that the answer is what the log has.
             (Answer::Configured { .. } | Answer::Refused(Refusal::ConfigMoved { .. }), _) => {}
             (answer, slot) => return Err(answer_to_problem(answer, slot)),

@@ -38,15 +38,15 @@ impl Context {
     /// The session in the address, if the client has its secret.
     pub(crate) async fn verified_session(
         &self,
-        shown: Option<SessionText>,
+        presented: Option<SessionText>,
     ) -> Result<SessionId, Problem> {
         let session = self.session_in_path()?;
         let detail = "send the `secret` of the session in this header";
-        let shown = shown.ok_or_else(|| Problem::missing("Lock-Session", detail))?;
-        if shown.session != session {
+        let presented = presented.ok_or_else(|| Problem::missing("Lock-Session", detail))?;
+        if presented.session != session {
             return Err(Problem::from_failure(&Failure::BadProof));
         }
-        self.verify_session_secret(shown).await?;
+        self.verify_session_secret(presented).await?;
         Ok(session)
     }
 
@@ -56,8 +56,8 @@ impl Context {
         session.ok_or_else(|| Problem::bad_value("session", detail))
     }
 
-    async fn verify_session_secret(&self, shown: SessionText) -> Result<(), Problem> {
-        let SessionText { session, secret } = shown;
+    async fn verify_session_secret(&self, presented: SessionText) -> Result<(), Problem> {
+        let SessionText { session, secret } = presented;
         match self
             .query_node(ClientRequest::Resume { session, secret })
             .await?
@@ -102,7 +102,7 @@ impl Context {
         Ok(Proof {
             key: self.lock_key(),
             fence: token.fence,
-            session: session.map(|shown| shown.session),
+            session: session.map(|presented| presented.session),
             token: token.token,
             bound: bound.transpose()?,
         })
@@ -116,8 +116,8 @@ impl Context {
 
     /// The number of a configuration change in `If-Match`, if it is there.
     pub(crate) fn expected_change(&self) -> Result<Option<ChangeId>, Problem> {
-        let what = "expected the number of a change, such as \"17\"";
-        Ok(parse_if_match(self.headers(), what)?.map(ChangeId::new))
+        let detail = "expected the number of a change, such as \"17\"";
+        Ok(parse_if_match(self.headers(), detail)?.map(ChangeId::new))
     }
 
     /// The default name of a holder. For a user it is empty, because the log has the user's name.
@@ -137,7 +137,7 @@ fn build_retry_identity(
     (session, seq, done_through): SessionNumbers,
 ) -> Result<RetryIdentity, Problem> {
     let (session, seq) = match (session, seq) {
-        (Some(shown), Some(seq)) => (shown.session, seq),
+        (Some(presented), Some(seq)) => (presented.session, seq),
         (None, Some(_)) => {
             let detail = "a request with `seq` needs the `secret` of its session in this header";
             return Err(Problem::missing("Lock-Session", detail));
@@ -170,10 +170,10 @@ pub(crate) fn require_sequence_number(client: RetryIdentity) -> Result<(), Probl
         .ok_or_else(|| Problem::missing("seq", detail))
 }
 
-fn parse_if_match(headers: &HeaderMap, what: &'static str) -> Result<Option<u64>, Problem> {
+fn parse_if_match(headers: &HeaderMap, detail: &'static str) -> Result<Option<u64>, Problem> {
     let condition = single_header_text(headers, "If-Match")?;
     let number =
-        |text| values::parse_integer(text).ok_or_else(|| Problem::bad_value("If-Match", what));
+        |text| values::parse_integer(text).ok_or_else(|| Problem::bad_value("If-Match", detail));
     condition.map(number).transpose()
 }
 

@@ -153,19 +153,19 @@ pub(crate) async fn open(context: Context, fields: Box<OpenSession>) -> HandlerR
         }
     };
     let identifier = Bytes::from(fields.identifier.unwrap_or_default());
-    let ask = ClientRequest::OpenSession {
+    let request = ClientRequest::OpenSession {
         ttl_ms,
         identifier: identifier.clone(),
         threads: fields.threads.unwrap_or_default(),
         // Over HTTP there is no connection on which the session could depend.
         grace_ms: None,
     };
-    let mut call = context.start_call(context.idempotency_identity()?, ask)?;
+    let mut call = context.start_call(context.idempotency_identity()?, request)?;
     match next_answer_with_secret(&mut call).await? {
         (Answer::SessionOpened { session, ttl_ms }, Some(secret), _, slot) => {
             let mut warnings = Vec::new();
-            if let Some(Err(why)) = parse_pairs(&identifier) {
-                warnings.push(format!("`identifier` is plain text, not pairs: {why}"));
+            if let Some(Err(reason)) = parse_pairs(&identifier) {
+                warnings.push(format!("`identifier` is plain text, not pairs: {reason}"));
             }
             let identifier = canonicalize(&identifier);
             let body = OpenedBody::of(session, secret, ttl_ms, &identifier, warnings);
@@ -191,7 +191,7 @@ pub(crate) async fn show(context: Context, fields: Box<ShowSession>) -> HandlerR
             tokens,
             slot,
         } => {
-            let contents = contents.map_err(|why| Problem::from_refusal(why, None, slot))?;
+            let contents = contents.map_err(|refusal| Problem::from_refusal(refusal, None, slot))?;
             Ok(ok_at_slot(
                 slot,
                 &BelongingsBody::of(&contents, &tokens, &context),
@@ -204,9 +204,9 @@ pub(crate) async fn show(context: Context, fields: Box<ShowSession>) -> HandlerR
 /// Closes a session and ends its grants.
 pub(crate) async fn close(context: Context, fields: Box<InSession>) -> HandlerResult {
     let session = context.verified_session(fields.session).await?;
-    let ask = ClientRequest::CloseSession { session };
+    let request = ClientRequest::CloseSession { session };
     let decided = context
-        .submit_change(context.idempotency_identity()?, ask)
+        .submit_change(context.idempotency_identity()?, request)
         .await?;
     respond!(decided, Answer::SessionClosed { session } => ClosedBody::of(session))
 }
@@ -215,8 +215,8 @@ pub(crate) async fn keep_alive(context: Context, fields: Box<InSession>) -> Hand
     // As a renewal, a keep-alive is never answered from a stored result (rule 15).
     context.idempotency_identity()?;
     let session = context.verified_session(fields.session).await?;
-    let ask = ClientRequest::KeepAlive { session };
-    let decided = context.submit_change(RetryIdentity::None, ask).await?;
+    let request = ClientRequest::KeepAlive { session };
+    let decided = context.submit_change(RetryIdentity::None, request).await?;
     respond!(decided, Answer::KeptAlive { ttl_ms, taken, .. } =>
         KeptBody::of(session, ttl_ms, &taken))
 }

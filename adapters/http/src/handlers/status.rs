@@ -136,9 +136,9 @@ pub(crate) async fn show_local(context: Context, _: Box<()>) -> HandlerResult {
 
 pub(crate) async fn show_all(context: Context, _: Box<()>) -> HandlerResult {
     context.require_global_view().await?;
-    let asked = context.clone();
-    let ask = async { to_raw_value(&fetch_all(asked).await).expect("a status is always JSON") };
-    let servers = context.state().survey.get_or_fetch(ask).await;
+    let cloned = context.clone();
+    let fetch = async { to_raw_value(&fetch_all(cloned).await).expect("a status is always JSON") };
+    let servers = context.state().survey.get_or_fetch(fetch).await;
     let servers = servers.ok_or_else(|| Problem::from_failure(&Failure::NoQuorum))?;
     Ok(ok_without_slot(&&*servers))
 }
@@ -147,11 +147,11 @@ pub(crate) async fn show_all(context: Context, _: Box<()>) -> HandlerResult {
 async fn fetch_all(context: Context) -> ServersBody {
     let config = context.config();
     let members = config.members().iter().cloned();
-    let asked: Vec<_> = members
+    let tasks: Vec<_> = members
         .map(|member| spawn(fetch_member_status(context.clone(), member)))
         .collect();
-    let mut servers = Vec::with_capacity(asked.len());
-    for server in asked {
+    let mut servers = Vec::with_capacity(tasks.len());
+    for server in tasks {
         servers.extend(server.await);
     }
     ServersBody { servers }
@@ -179,12 +179,12 @@ async fn fetch_remote_status(
     http: &str,
     trace: TraceId,
 ) -> Result<StatusBody, String> {
-    let ask = Asked {
+    let request = Asked {
         traceparent: Some(&trace.to_traceparent()),
         ..Asked::get("/v1/server")
     };
-    let asked = clock::timeout(TIMEOUT, send_to_host(dialer, http, &ask)).await;
-    match asked {
+    let response = clock::timeout(TIMEOUT, send_to_host(dialer, http, &request)).await;
+    match response {
         Some(Ok((200, body))) => serde_json::from_value(body).map_err(|error| error.to_string()),
         Some(Ok((status, problem))) => {
             let detail = problem["detail"].as_str().unwrap_or_default();

@@ -124,7 +124,7 @@ pub(crate) async fn list(context: Context, fields: Box<Tickets>) -> HandlerResul
 pub(crate) async fn show(context: Context, fields: Box<Place>) -> HandlerResult {
     let ticket = ticket_in_path(&context)?;
     let wait_ms = fields.wait.map(ParsedDuration::as_ms);
-    let ask = match wait_ms {
+    let request = match wait_ms {
         None if fields.position.is_some() => {
             let detail = "`position` needs `wait`: how long to wait for another position";
             return Err(Problem::missing("wait", detail));
@@ -132,31 +132,31 @@ pub(crate) async fn show(context: Context, fields: Box<Place>) -> HandlerResult 
         None | Some(0) => Query::Position { ticket }.ask(fields.stale.unwrap_or_default()),
         Some(wait_ms) => {
             let position = fields.position.unwrap_or_default();
-            let what = Watched::Position { ticket, position };
-            ClientRequest::Watch(Watch { what, wait_ms })
+            let target = Watched::Position { ticket, position };
+            ClientRequest::Watch(Watch { what: target, wait_ms })
         }
     };
     // Only this server answers a request that waits.
-    let mut is_stale = matches!(ask, ClientRequest::Stale(_) | ClientRequest::Watch(_));
-    let waits = matches!(ask, ClientRequest::Watch(_));
-    let mut heard = context.query_node(ask).await;
+    let mut is_stale = matches!(request, ClientRequest::Stale(_) | ClientRequest::Watch(_));
+    let waits = matches!(request, ClientRequest::Watch(_));
+    let mut result = context.query_node(request).await;
     if waits
-        && heard
+        && result
             .as_ref()
             .is_err_and(|it| it.has_code(codes::NO_QUORUM))
     {
         // This server may only not know the ticket yet. Then the log does.
         is_stale = false;
-        heard = context
+        result = context
             .query_node(Query::Position { ticket }.ask(false))
             .await;
     }
-    match heard? {
-        Reply::Position { place, slot, .. } => {
-            let place =
-                place.ok_or_else(|| Problem::from_refusal(Refusal::NoSuchTicket, None, slot))?;
+    match result? {
+        Reply::Position { place: view, slot, .. } => {
+            let view =
+                view.ok_or_else(|| Problem::from_refusal(Refusal::NoSuchTicket, None, slot))?;
             Ok(mark_if_stale(
-                ok_at_slot(slot, &PlaceBody::of(&place)),
+                ok_at_slot(slot, &PlaceBody::of(&view)),
                 is_stale,
             ))
         }

@@ -112,7 +112,7 @@ documents! {
 /// Adds an item to a channel, or updates its last one.
 pub(crate) async fn push(context: Context, fields: Box<PushParams>) -> HandlerResult {
     let channel = Key::channel(queue_in_path(&context)?.queue(), fields.channel.as_ref());
-    let channel = channel.map_err(|why| Problem::bad_value("channel", why.to_string()))?;
+    let channel = channel.map_err(|error| Problem::bad_value("channel", error.to_string()))?;
     let has_both = fields.data.is_some() && fields.data_hex.is_some();
     refuse_if(has_both, "data_hex", "give `data` or `data_hex`, not both")?;
     let data = fields.data.map(String::into_bytes).or(fields.data_hex);
@@ -137,7 +137,7 @@ pub(crate) async fn push(context: Context, fields: Box<PushParams>) -> HandlerRe
 pub(crate) async fn take(context: Context, fields: Box<TakeParams>) -> HandlerResult {
     let (selector, order) = (fields.row_selector, fields.order.unwrap_or_default());
     let next = LockSet::next_item(queue_in_path(&context)?.queue(), selector.as_ref(), order);
-    let next = next.map_err(|why| Problem::bad_value("selector", why.to_string()))?;
+    let next = next.map_err(|error| Problem::bad_value("selector", error.to_string()))?;
     let claim = Box::new(ClaimParams {
         tolerates: fields.tolerates,
         holder: fields.holder,
@@ -325,7 +325,7 @@ async fn change_matching_items(
 /// The queue in the address, as the key of its channel without pairs.
 fn queue_in_path(context: &Context) -> Result<Key, Problem> {
     let queue = Key::channel(&context.path_names()?.0, None);
-    queue.map_err(|why| Problem::bad_value("queue", why.to_string()))
+    queue.map_err(|error| Problem::bad_value("queue", error.to_string()))
 }
 
 fn item_in_path(context: &Context) -> Result<ItemId, Problem> {

@@ -55,15 +55,15 @@ impl ClientCertificate {
 /// The error for a client that is not authenticated.
 fn unauthenticated_error(user: AuthenticatedUser, from: Option<IpAddr>) -> Problem {
     match user {
-        AuthenticatedUser::Refused(why) => reject_credential(&why, from),
+        AuthenticatedUser::Refused(reason) => reject_credential(&reason, from),
         _ => Problem::unauthenticated(),
     }
 }
 
 /// Logs that a credential is refused, and returns the error for its client.
-fn reject_credential(why: &str, from: Option<IpAddr>) -> Problem {
-    log_refused_credential(from, why);
-    Problem::new(codes::UNAUTHENTICATED, why.to_owned())
+fn reject_credential(reason: &str, from: Option<IpAddr>) -> Problem {
+    log_refused_credential(from, reason);
+    Problem::new(codes::UNAUTHENTICATED, reason.to_owned())
 }
 
 /// Whether clients need no authentication for this path. These are the health checks, the
@@ -93,8 +93,8 @@ pub(crate) fn require_authentication(head: &RequestHead) -> Result<(), Problem> 
     }
     let from = head.source.address();
     if api_key_hash(&head.parts.headers).is_err() {
-        let why = "the header Authorization cannot be read: send one API key, as `Bearer tnr_…`";
-        return Err(reject_credential(why, from));
+        let reason = "the header Authorization cannot be read: send one API key, as `Bearer tnr_…`";
+        return Err(reject_credential(reason, from));
     }
     Err(unauthenticated_error(head.source.user(), from))
 }

@@ -145,7 +145,7 @@ impl<'de> Deserialize<'de> for JsonMembers<'de> {
 pub(crate) async fn read_body(
     body: Body,
     bytes_max: usize,
-    patience: Duration,
+    timeout: Duration,
 ) -> Result<Bytes, Problem> {
     if body.is_end_stream() {
         return Ok(Bytes::new());
@@ -158,7 +158,7 @@ pub(crate) async fn read_body(
     if announced > bytes_max {
         return Err(too_long());
     }
-    match clock::timeout(patience, Limited::new(body, bytes_max).collect()).await {
+    match clock::timeout(timeout, Limited::new(body, bytes_max).collect()).await {
         Some(Ok(parts)) => Ok(parts.to_bytes()),
         Some(Err(error)) if error.is::<LengthLimitError>() => Err(too_long()),
         Some(Err(_)) | None => Err(Problem::bad_value("body", "the body is incomplete")),
@@ -244,7 +244,7 @@ fn without_trailing_commas(json: &[u8]) -> Vec<u8> {
 
 fn for_each_form_pair(
     text: &[u8],
-    place: &'static str,
+    location: &'static str,
     set: FieldSetter<'_>,
 ) -> Result<(), Problem> {
     for pair in text.trim_ascii_end().split(|byte| *byte == b'&') {
@@ -254,7 +254,7 @@ fn for_each_form_pair(
         let equals = pair.iter().position(|byte| *byte == b'=');
         let (name, value) = pair.split_at(equals.unwrap_or(pair.len()));
         let value = value.strip_prefix(b"=").unwrap_or_default();
-        let plain = |part| unescape_form(part).map_err(|detail| Problem::bad_value(place, detail));
+        let plain = |part| unescape_form(part).map_err(|detail| Problem::bad_value(location, detail));
         let (name, value) = (plain(name)?, plain(value)?);
         set(&name, RawField::Text(value))?;
     }

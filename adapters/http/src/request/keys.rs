@@ -80,9 +80,9 @@ fn read_pairs<T>(
     };
     let typed = pairs.into_iter().map(|(name, pair)| match read(pair) {
         Ok(value) => Ok((name.into_owned(), value)),
-        Err(what) => {
+        Err(reason) => {
             let name: String = name.chars().take(64).collect();
-            Err(Problem::bad_value(format!("{field}.{name}"), what))
+            Err(Problem::bad_value(format!("{field}.{name}"), reason))
         }
     });
     typed.collect()

@@ -124,12 +124,12 @@ mod tests {
     fn no_id_is_drawn_twice() {
         let servers = [TraceIdGenerator::default(), TraceIdGenerator::default()];
         let count = 6 * IDS_AT_ONCE;
-        let drawn = servers
+        let ids = servers
             .iter()
             .cycle()
             .take(count)
             .map(TraceIdGenerator::generate);
-        let drawn: BTreeSet<_> = drawn.filter_map(|id| id.named()).collect();
-        assert_eq!(drawn.len(), count);
+        let ids: BTreeSet<_> = ids.filter_map(|id| id.named()).collect();
+        assert_eq!(ids.len(), count);
     }
 }

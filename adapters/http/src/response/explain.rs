@@ -45,17 +45,17 @@ pub(crate) fn take_explain_flag(head: &mut Parts) -> bool {
 }
 
 /// What to ask the node instead. Queries and dry runs are not changed.
-pub(crate) fn to_dry_run(ask: ClientRequest) -> ClientRequest {
-    match ask {
+pub(crate) fn to_dry_run(request: ClientRequest) -> ClientRequest {
+    match request {
         ClientRequest::Read(_)
         | ClientRequest::Stale(_)
         | ClientRequest::Watch(_)
         | ClientRequest::Servers
         | ClientRequest::Me
         | ClientRequest::Resume { .. }
-        | ClientRequest::Explain { .. } => ask,
-        ask => ClientRequest::Explain {
-            ask: Box::new(ask),
+        | ClientRequest::Explain { .. } => request,
+        request => ClientRequest::Explain {
+            ask: Box::new(request),
             is_stale: false,
         },
     }

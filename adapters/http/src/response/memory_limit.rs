@@ -41,7 +41,7 @@ pub(crate) trait BufferedResponse {
     fn size(&self) -> usize;
 
     /// Keeps the room until it is sent.
-    fn with_reservation(self, room: Reservation) -> Self;
+    fn with_reservation(self, reservation: Reservation) -> Self;
 }
 
 impl BufferedResponse for Response {
@@ -49,8 +49,8 @@ impl BufferedResponse for Response {
         usize::try_from(self.body().size_hint().lower()).unwrap_or(usize::MAX)
     }
 
-    fn with_reservation(self, room: Reservation) -> Self {
-        self.map(|body| guarded_body(body, room))
+    fn with_reservation(self, reservation: Reservation) -> Self {
+        self.map(|body| guarded_body(body, reservation))
     }
 }
 
@@ -88,22 +88,22 @@ impl ResponseMemoryLimit {
         if size <= SMALL_BYTES_MAX {
             return Ok(answer);
         }
-        if let Some(room) = self.try_reserve(zone, size) {
-            return Ok(answer.with_reservation(room));
+        if let Some(reservation) = self.try_reserve(zone, size) {
+            return Ok(answer.with_reservation(reservation));
         }
         drop(answer);
         let again = async {
             loop {
                 // The answer may have grown meanwhile.
                 let reserved = size + size / 4;
-                let room = self
+                let reservation = self
                     .reserve(zone, reserved)
                     .await
                     .ok_or_else(memory_full_error)?;
                 let answer = build(true).await?;
                 size = answer.size();
                 if size <= reserved {
-                    return Ok::<T, Problem>(answer.with_reservation(room));
+                    return Ok::<T, Problem>(answer.with_reservation(reservation));
                 }
             }
         };
@@ -135,13 +135,13 @@ impl ResponseMemoryLimit {
     /// The room of a zone. It exists while answers have a part of it, or wait for one.
     fn zone_semaphore(&self, zone: ZoneId) -> Arc<Semaphore> {
         let mut zones = lock(&self.zones);
-        if let Some(room) = zones.get(&zone).and_then(Weak::upgrade) {
-            return room;
+        if let Some(semaphore) = zones.get(&zone).and_then(Weak::upgrade) {
+            return semaphore;
         }
-        zones.retain(|_, room| room.strong_count() > 0);
-        let room = Arc::new(Semaphore::new(ZONE_BYTES_MAX));
-        zones.insert(zone, Arc::downgrade(&room));
-        room
+        zones.retain(|_, semaphore| semaphore.strong_count() > 0);
+        let semaphore = Arc::new(Semaphore::new(ZONE_BYTES_MAX));
+        zones.insert(zone, Arc::downgrade(&semaphore));
+        semaphore
     }
 }
 

@@ -84,7 +84,7 @@ pub(crate) async fn serve_connection(
             .with_page_permit(permit.clone());
         let (router, request) = (router.clone(), request.map(Body::new));
         let mut open = open.begin_request();
-        let keep_place = move |body| match permit {
+        let hold_permit = move |body| match permit {
             Some(permit) => permit.hold_until_sent(body),
             None => body,
         };
@@ -95,7 +95,7 @@ pub(crate) async fn serve_connection(
             if answer.body().size_hint().exact().is_some() {
                 open.end();
             }
-            let answer = answer.map(keep_place);
+            let answer = answer.map(hold_permit);
             let on_frame = move |_: &Frame<_>| open.reset_idle_timer();
             Ok::<_, Infallible>(answer.map(|body| body.inspect_frame(on_frame)))
         }

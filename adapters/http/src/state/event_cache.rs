@@ -47,10 +47,10 @@ impl EventPageCache {
         &self,
         of: &ViewerKey,
         from: &EventQuery,
-        ask: impl Future<Output = Option<EventText>>,
+        fetch: impl Future<Output = Option<EventText>>,
     ) -> Option<EventText> {
         let page = self.shared_entry(of, from);
-        let page = page.get_or_try_init(async || ask.await.ok_or(()));
+        let page = page.get_or_try_init(async || fetch.await.ok_or(()));
         page.await.ok().cloned()
     }
 
@@ -89,8 +89,8 @@ impl BufferedResponse for EventText {
         self.text.len()
     }
 
-    fn with_reservation(self, room: Reservation) -> Self {
-        let text = guarded_bytes(self.text, room);
+    fn with_reservation(self, reservation: Reservation) -> Self {
+        let text = guarded_bytes(self.text, reservation);
         Self { text, ..self }
     }
 }
@@ -183,9 +183,9 @@ mod tests {
     fn a_failed_request_fails_no_other_listener() {
         let ran = tenure_rt::block_on(async {
             let (pages, from) = (EventPageCache::default(), query_after(7));
-            let ask = async |answer| pages.get_or_fetch(&LOCAL, &from, async { answer }).await;
-            assert!(ask(None).await.is_none());
-            assert!(ask(Some(page_with_age(Duration::ZERO))).await.is_some());
+            let fetch = async |answer| pages.get_or_fetch(&LOCAL, &from, async { answer }).await;
+            assert!(fetch(None).await.is_none());
+            assert!(fetch(Some(page_with_age(Duration::ZERO))).await.is_some());
         });
         ran.expect("there is a runtime");
     }

@@ -94,18 +94,18 @@ fn undelivered_grant_request(
     let Reply::Decided {
         answer: Answer::Granted(grant),
         token: Some(token),
-        unheard,
+        unheard: undelivered,
         ..
     } = *reply?
     else {
         return None;
     };
-    let ask = match unheard {
-        Some(unheard) => ClientRequest::Admin(Admin::Unheard(unheard)),
+    let request = match undelivered {
+        Some(undelivered) => ClientRequest::Admin(Admin::Unheard(undelivered)),
         None if is_retryable_call(number) => return None,
         None => release_all_request(Proof::of(&grant, token)),
     };
-    Some((grant.zone, ask))
+    Some((grant.zone, request))
 }
 
 /// A request that ends a grant, however often it was entered.
@@ -173,7 +173,7 @@ impl Gateway {
     /// Sends a request of this server itself, and repeats it while the node is busy.
     pub(crate) async fn call_with_retry(
         &self,
-        ask: ClientRequest,
+        operation: ClientRequest,
         zone: ZoneId,
     ) -> Result<Reply, NoAnswer> {
         let request = Request {
@@ -185,7 +185,7 @@ impl Gateway {
             from: None,
             claimant: None,
             timing: RequestTiming::default(),
-            ask,
+            ask: operation,
         };
         let mut call = self.new_call(&request, None);
         self.conn.submit(call.number, request).await;
@@ -195,11 +195,11 @@ impl Gateway {
     fn new_call(&self, request: &Request, reply_by: Option<HostTime>) -> Call<'_> {
         // A client with a key may send a retry to get the answer. A holder whose conversion gets no
         // answer continues as if it had been refused.
-        let is_kept = request.client != RetryIdentity::None
+        let is_retryable = request.client != RetryIdentity::None
             || matches!(request.ask, ClientRequest::Convert(_));
         let mut calls = lock(&self.shared.calls);
         calls.next += 1;
-        let number = calls.next << 1 | u64::from(is_kept);
+        let number = calls.next << 1 | u64::from(is_retryable);
         calls.waiting.insert(
             number,
             ReplySlot {
@@ -220,10 +220,10 @@ impl Gateway {
     /// Takes back a grant whose caller disconnected before it got the reply, after the node had sent
     /// it. A lock without a timeout does not end in any other way, so this is repeated until the
     /// log has the request, or the server stops.
-    pub(crate) fn release_undelivered(self: &Arc<Self>, zone: ZoneId, ask: ClientRequest) {
+    pub(crate) fn release_undelivered(self: &Arc<Self>, zone: ZoneId, request: ClientRequest) {
         let gateway = Arc::clone(self);
         drop(spawn(async move {
-            while let Ok(Reply::Failed(failure)) = gateway.call_with_retry(ask.clone(), zone).await
+            while let Ok(Reply::Failed(failure)) = gateway.call_with_retry(request.clone(), zone).await
             {
                 if matches!(failure, Failure::BadProof | Failure::Invalid(_)) {
                     return tracing::error!(%failure, "a grant can't be released, and its client has disconnected");
@@ -391,8 +391,8 @@ async fn run_dispatcher(gateway: &Arc<Gateway>) {
         for (number, returns) in mail.gone.drain(..) {
             gateway.conn.abandon_request(number, returns).await;
         }
-        for (zone, ask) in mail.orphans.drain(..) {
-            gateway.release_undelivered(zone, ask);
+        for (zone, request) in mail.orphans.drain(..) {
+            gateway.release_undelivered(zone, request);
         }
         let pages = std::mem::take(&mut mail.pages);
         if pages > 0 {

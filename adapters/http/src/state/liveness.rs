@@ -21,17 +21,17 @@ pub(crate) struct LivenessProbe {
 }
 
 impl LivenessProbe {
-    pub(crate) fn new(patience: Duration) -> Self {
-        let asked = Arc::default();
-        Self { asked, patience }
+    pub(crate) fn new(timeout: Duration) -> Self {
+        let sent_at = Arc::default();
+        Self { asked: sent_at, patience: timeout }
     }
 
     /// Whether the node has not answered for too long. This returns at once, while the query goes
     /// on in the background.
     pub(crate) fn is_node_unresponsive(&self, gateway: &Arc<Gateway>) -> bool {
         let now = clock::now();
-        if let Some(asked) = *lock(&self.asked) {
-            return now.since(asked) >= self.patience;
+        if let Some(sent_at) = *lock(&self.asked) {
+            return now.since(sent_at) >= self.patience;
         }
         *lock(&self.asked) = Some(now);
         let (pulse, gateway) = (self.clone(), Arc::clone(gateway));

@@ -16,23 +16,23 @@ struct CachedStatus {
 }
 
 impl StatusCache {
-    /// The result of a round that began after this call, for which `ask` is used if there is none
+    /// The result of a round that began after this call, for which `fetch` is used if there is none
     /// yet. None only if this server stops.
     pub(crate) async fn get_or_fetch(
         &self,
-        ask: impl Future<Output = Box<RawValue>> + Send + 'static,
+        fetch: impl Future<Output = Box<RawValue>> + Send + 'static,
     ) -> Option<Arc<RawValue>> {
-        let asked = clock::now();
+        let called_at = clock::now();
         let last = Arc::clone(&self.0);
         // The round continues if the client that started it disconnects. Otherwise the next one
         // could run at the same time.
         let round = spawn(async move {
             let mut last = last.lock().await;
             let round = match last.take() {
-                Some(round) if round.began >= asked => round,
+                Some(round) if round.began >= called_at => round,
                 _ => CachedStatus {
                     began: clock::now(),
-                    result: ask.await.into(),
+                    result: fetch.await.into(),
                 },
             };
             Arc::clone(&last.insert(round).result)

@@ -298,13 +298,13 @@ fn where_the_log_says_nothing_the_outcome_is_told_as_it_is() {
             (Failure::NoQuorum, 503, "no-quorum", "not_applied", true),
             (Failure::Unknown, 500, "outcome-unknown", "unknown", false),
         ];
-        for (failure, status, code, outcome, says_when) in failures {
+        for (failure, status, code, outcome, has_retry) in failures {
             let world = World::scripted(vec![vec![Reply::Failed(failure)]]).await;
             let got = world.post("/v1/locks/a").await;
             got.assert_problem(status, code, None);
             assert_eq!(got.json()["outcome"], outcome);
-            assert_eq!(got.headers.contains_key("retry-after"), says_when);
-            assert_eq!(got.json()["retry_after_ms"].is_number(), says_when);
+            assert_eq!(got.headers.contains_key("retry-after"), has_retry);
+            assert_eq!(got.json()["retry_after_ms"].is_number(), has_retry);
         }
     });
 }
@@ -328,8 +328,8 @@ fn a_client_is_not_told_to_come_back_before_the_log_knows() {
     test(async {
         let world = World::scripted(vec![vec![queued()]]).await;
         let key = ["idempotency-key: k"];
-        let asked = world.request(M::POST, "/v1/locks/a?wait=20s&async=true", &key, "");
-        let got = clock::timeout(Duration::from_millis(200), asked).await;
+        let pending = world.request(M::POST, "/v1/locks/a?wait=20s&async=true", &key, "");
+        let got = clock::timeout(Duration::from_millis(200), pending).await;
         assert!(got.is_none(), "{got:?}");
     });
 }
@@ -339,8 +339,8 @@ fn the_timeout_of_the_handler_reports_the_position_and_never_refuses() {
     test(async move {
         let world = World::scripted(vec![vec![queued()], vec![queued()]]).await;
         let got = world.post("/v1/locks/a?wait=20ms").await;
-        let told = "{\"ticket\":\"77\",\"position\":3,\"kept\":false}\n";
-        assert_eq!((got.status.as_u16(), got.text.as_str()), (202, told));
+        let expected = "{\"ticket\":\"77\",\"position\":3,\"kept\":false}\n";
+        assert_eq!((got.status.as_u16(), got.text.as_str()), (202, expected));
         assert_eq!(got.header("lock-index"), "9");
         let key = ["idempotency-key: k"];
         let got = world
@@ -359,11 +359,11 @@ fn a_server_that_stops_leaves_no_client_waiting() {
     test(async {
         let world = World::scripted(vec![Vec::new(), Vec::new()]).await;
         let world = Arc::new(world);
-        let ask = |method| {
+        let send = |method| {
             let world = Arc::clone(&world);
             spawn(async move { world.request(method, "/v1/locks/a", &[], "").await })
         };
-        let (change, question) = (ask(M::POST), ask(M::GET));
+        let (change, question) = (send(M::POST), send(M::GET));
         while world.gateway.pending_count() < 2 {
             yield_now().await;
         }
@@ -481,7 +481,7 @@ fn pages_by_the_length_of_queues_skip_no_lock_while_these_change() {
             }
         }
         // The one without waiters now comes once more, at its new place.
-        let wanted = ["c", "b", "a", "c"].map(|lock| Some(lock.to_owned()));
-        assert_eq!(seen, wanted);
+        let expected = ["c", "b", "a", "c"].map(|lock| Some(lock.to_owned()));
+        assert_eq!(seen, expected);
     });
 }

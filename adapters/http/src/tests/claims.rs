@@ -41,13 +41,13 @@ fn a_claim_with_a_wrong_signature_takes_nothing() {
         got.assert_problem(400, "bad-value", Some("signature"));
         assert_eq!(world.get("/v1/locks/a").await.str("state"), "free");
 
-        let several = r#"{"all":[{"lock":"c","mode":"shared"},{"lock":"b"}]}"#;
+        let multi_lock = r#"{"all":[{"lock":"c","mode":"shared"},{"lock":"b"}]}"#;
         for got in [
             world.post(&format!("/v1/locks/a?{right}")).await,
             claim(
                 &world,
                 &signed(&key, r#""b" exclusive "c" shared"#),
-                several,
+                multi_lock,
             )
             .await,
             world

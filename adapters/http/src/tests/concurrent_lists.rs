@@ -42,15 +42,15 @@ fn large_answers_wait_while_too_many_are_unread() {
         };
         let list = || begin("/v1/locks?stale=true", "application/json");
         // Each answer has more than 90,000 bytes. The last of these leaves no room for one.
-        let (mut unread, mut room) = (Vec::new(), ZONE_BYTES_MAX as u64);
-        while room >= 90_000 {
-            let address = match room {
+        let (mut unread, mut budget) = (Vec::new(), ZONE_BYTES_MAX as u64);
+        while budget >= 90_000 {
+            let address = match budget {
                 150_000.. => "/v1/locks?stale=true",
                 _ => "/v1/locks?stale=true&limit=30",
             };
             let body = begin(address, "application/json").await;
             let body = body.expect("it does not panic");
-            room -= body.size_hint().exact().expect("its length is known");
+            budget -= body.size_hint().exact().expect("its length is known");
             unread.push(body);
         }
         let (page, stream) = (list(), begin("/v1/events?since=0", "text/event-stream"));

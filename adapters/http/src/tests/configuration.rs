@@ -122,8 +122,8 @@ fn a_zone_is_made_and_bounded() {
         assert_eq!(got.status.as_u16(), 409, "{}", got.text);
         assert!(got.text.contains("zone-closed"), "{}", got.text);
         let got = world.get("/v1/config/history").await;
-        let what = r#""what":{"zone_state":{"name":"default","state":"frozen"}}"#;
-        assert!(got.text.contains(what), "{}", got.text);
+        let change = r#""what":{"zone_state":{"name":"default","state":"frozen"}}"#;
+        assert!(got.text.contains(change), "{}", got.text);
         let two = put("/v1/zones/default?state=open&locks=5").await;
         assert_eq!(two.status.as_u16(), 400, "{}", two.text);
         assert_eq!(put("/v1/zones/prod?rate=0").await.status.as_u16(), 400);

@@ -6,10 +6,10 @@ use std::sync::Arc;
 use tenure_rt::spawn;
 
 /// Requests other modes for this grant.
-async fn convert(world: &World, said: &str, token: &str, headers: &[&str]) -> TestResponse {
+async fn convert(world: &World, query: &str, token: &str, headers: &[&str]) -> TestResponse {
     let token = format!("lock-token: {token}");
     let headers = [&[&*token], headers].concat();
-    let address = format!("/v1/locks/a?{said}");
+    let address = format!("/v1/locks/a?{query}");
     world.request(M::PATCH, &address, &headers, "").await
 }
 
@@ -37,12 +37,12 @@ fn a_grant_is_converted() {
         old.assert_problem(409, "not-held", None);
 
         let token = more.str("token");
-        for (said, field) in [
+        for (query, field) in [
             ("mode=shared&ttl=5s", "ttl"),
             ("wait=5s", "wait"),
             ("permits=2&capacity=1", "permits"),
         ] {
-            let got = convert(&world, said, &token, &[]).await;
+            let got = convert(&world, query, &token, &[]).await;
             got.assert_problem(400, "bad-value", Some(field));
         }
     });

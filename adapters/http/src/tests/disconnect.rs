@@ -38,9 +38,9 @@ fn a_caller_that_sent_more_and_hangs_up_leaves_the_queue() {
             world.wait_for_queue(LOCK, 1).await;
             send_text(&mut stream, more).await;
             // The client is connected, and still waits.
-            let mut heard = BytesMut::new();
-            let soon = clock::timeout(Duration::from_millis(50), stream.read(&mut heard));
-            assert!(soon.await.is_none(), "{heard:?}");
+            let mut received = BytesMut::new();
+            let soon = clock::timeout(Duration::from_millis(50), stream.read(&mut received));
+            assert!(soon.await.is_none(), "{received:?}");
             world.wait_for_queue(LOCK, 1).await;
             drop(stream);
             world.wait_for_queue(LOCK, 0).await;
@@ -65,9 +65,9 @@ fn what_came_behind_a_wait_is_answered_after_it() {
         let header = format!("lock-token: {}", held.str("token"));
         world.request(M::DELETE, LOCK, &[&header], "").await;
         let all = |text: &str| text.matches("HTTP/1.1 200").count() == 1 + count;
-        let heard = read_until(&mut stream, all).await;
+        let received = read_until(&mut stream, all).await;
         let last = format!("\"lock\":\"{}\"", count - 1);
-        assert!(heard.contains(&last), "{heard}");
+        assert!(received.contains(&last), "{received}");
     });
 }
 
@@ -133,7 +133,7 @@ fn a_conversion_that_no_caller_heard_of_is_not_given_back() {
     });
 }
 
-fn granted(unheard: Option<UndeliveredGrant>) -> Reply {
+fn granted(undelivered: Option<UndeliveredGrant>) -> Reply {
     let key = Key::from_path("a").expect("a short path is a key");
     let grant = Grant {
         zone: ZoneId::new(0),
@@ -152,7 +152,7 @@ fn granted(unheard: Option<UndeliveredGrant>) -> Reply {
         token: Some(token(7)),
         item: None,
         slot: Slot::new(9),
-        unheard,
+        unheard: undelivered,
     }
 }
 
@@ -162,15 +162,15 @@ fn granted(unheard: Option<UndeliveredGrant>) -> Reply {
 fn what_could_not_be_given_back_is_tried_again() {
     const ASKED: &str = "tenure_request_duration_seconds_count{operation=\"local\"}";
     test(async {
-        let unheard = UndeliveredGrant {
+        let undelivered = UndeliveredGrant {
             fence: Fence::new(7),
             session: None,
             request: 3,
         };
         let key = RetryIdentity::Key(RequestId::new(1));
-        for (client, unheard, by) in [
+        for (client, undelivered, by) in [
             (RetryIdentity::None, None, "release"),
-            (key, Some(unheard), "other"),
+            (key, Some(undelivered), "other"),
         ] {
             let failed = |failure| vec![Reply::Failed(failure)];
             let done = Reply::Decided {
@@ -181,7 +181,7 @@ fn what_could_not_be_given_back_is_tried_again() {
                 unheard: None,
             };
             let replies = vec![
-                vec![granted(unheard)],
+                vec![granted(undelivered)],
                 failed(Failure::NoQuorum),
                 failed(Failure::Unknown),
                 vec![done],

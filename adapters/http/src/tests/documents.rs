@@ -70,7 +70,7 @@ fn lost_lock() -> LockView {
 
 /// A lock with a value that its holder wrote.
 fn lock_with_value(value: Bytes) -> LockView {
-    let card = MetadataView {
+    let metadata = MetadataView {
         version: Version::new(4097),
         value,
         fence: Fence::new(17),
@@ -79,7 +79,7 @@ fn lock_with_value(value: Bytes) -> LockView {
         taints: Tags::NONE,
     };
     LockView {
-        card: Some(card),
+        card: Some(metadata),
         ..view()
     }
 }
@@ -182,7 +182,7 @@ fn successes() -> Vec<(&'static str, Response)> {
     };
     let by_keys = Order::default();
     let config = super::test_server::config(2);
-    let told = cluster::servers_response(&config, servers).expect("they are servers");
+    let response = cluster::servers_response(&config, servers).expect("they are servers");
     let others = [
         (
             "accepted",
@@ -232,7 +232,7 @@ fn successes() -> Vec<(&'static str, Response)> {
             "locks, more",
             ok_at_slot(SLOT, &LocksBody::of(&page(true), &by_keys, &cursors())),
         ),
-        ("cluster", told),
+        ("cluster", response),
         ("healthy", health::healthy_response()),
         ("ready", health::ready_response(SLOT)),
     ];

@@ -111,13 +111,13 @@ fn a_stream_says_what_the_list_says() {
         let world = World::real().await;
         take(&world, &["a"]).await;
         let mut source = EventSource::open(&world, "/v1/events?since=0", None).await;
-        let (name, mut told) = source.next().await.expect("it goes on");
+        let (name, mut streamed) = source.next().await.expect("it goes on");
         let mut listed = world.get("/v1/events?since=0").await.json()["events"][0].take();
         assert_eq!((&*name, &listed["event"]), ("granted", &"granted".into()));
         assert_eq!(source.last_id, listed["at"]);
         // The ages differ because time passes between the two requests.
-        (told["age_ms"], listed["age_ms"]) = (0.into(), 0.into());
-        assert_eq!(told, listed);
+        (streamed["age_ms"], listed["age_ms"]) = (0.into(), 0.into());
+        assert_eq!(streamed, listed);
     });
 }
 
@@ -168,16 +168,16 @@ fn a_listener_is_told_of_missed_events_and_a_failing_server_ends_the_stream() {
 fn a_refused_listener_is_told_why() {
     test(async {
         let world = World::scripted(vec![vec![Reply::Failed(Failure::Busy)]]).await;
-        let ask = async |address, more| {
+        let send = async |address, more| {
             world
                 .request(Method::GET, address, &[ACCEPT, more], "")
                 .await
         };
-        let refused = ask("/v1/events", "X: y").await;
+        let refused = send("/v1/events", "X: y").await;
         refused.assert_problem(429, "busy", None);
-        let refused = ask("/v1/events", "Last-Event-ID: yesterday").await;
+        let refused = send("/v1/events", "Last-Event-ID: yesterday").await;
         refused.assert_problem(400, "bad-value", Some("Last-Event-ID"));
-        let refused = ask("/v1/events?wait=5s", "X: y").await;
+        let refused = send("/v1/events?wait=5s", "X: y").await;
         refused.assert_problem(400, "unknown-field", Some("wait"));
     });
 }

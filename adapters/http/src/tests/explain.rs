@@ -77,8 +77,8 @@ fn whatever_changes_something_is_explained_and_not_done() {
             assert_eq!(got.status, 200, "{address}: {}", got.text);
             let json = got.json();
             let holder = json["holders"][0]["holder"].as_str();
-            let told = (json["would"].as_str(), holder.unwrap_or_default());
-            assert_eq!(told, (Some(would), whose), "{address}: {json}");
+            let actual = (json["would"].as_str(), holder.unwrap_or_default());
+            assert_eq!(actual, (Some(would), whose), "{address}: {json}");
         }
         assert_eq!(histories(&world).await, before);
     });

@@ -113,15 +113,15 @@ fn a_caller_that_hangs_up_in_the_middle_of_a_frame_leaves_the_queue() {
         assert_eq!(world.post(LOCK).await.status, 200);
         // `:method: POST`, `:scheme: http`, and a literal `:path` (RFC 7541, appendix A).
         let head = [&[0x83, 0x86, 0x04, 30], PATH].concat();
-        let said = [
+        let bytes = [
             PREFACE.to_vec(),
             frame(4, 0, 0, &[]),
             frame(1, 0b101, 1, &head),
             frame(6, 0, 0, &[0; 8])[..12].to_vec(),
         ];
         let mut stream = Stream::connect(address).await.expect("it listens");
-        let mut said = BytesMut::from(&*said.concat());
-        stream.write_all(&mut said).await.expect("it is connected");
+        let mut bytes = BytesMut::from(&*bytes.concat());
+        stream.write_all(&mut bytes).await.expect("it is connected");
         world.wait_for_queue(LOCK, 1).await;
         drop(stream);
         world.wait_for_queue(LOCK, 0).await;
@@ -167,24 +167,24 @@ fn giants_are_refused() {
     test(async {
         let world = World::real().await;
         let caller = Caller::at(serve_at_free_port(&world).await).await;
-        let ask = async |field: usize, body: usize| {
+        let send = async |field: usize, body: usize| {
             let request =
                 Request::post(format!("http://localhost{LOCK}")).header("x", "x".repeat(field));
             let request = request.body(Body::from("x".repeat(body)));
             caller.send(request.expect("it is a request")).await
         };
-        let wide = ask(20 << 10, 0).await;
+        let wide = send(20 << 10, 0).await;
         assert_eq!(wide.status(), 431);
         assert_eq!(json(wide).await["code"], "too-long");
-        assert_eq!(ask(100 << 10, 0).await.status(), 431);
-        let long = ask(0, 1 << 20).await;
+        assert_eq!(send(100 << 10, 0).await.status(), 431);
+        let long = send(0, 1 << 20).await;
         assert_eq!(long.status(), 413);
         assert_eq!(json(long).await["code"], "too-long");
     });
 }
 
-/// Serves one connection, which may be idle for `patience`.
-pub(super) async fn serve_one(world: &World, patience: Duration) -> SocketAddr {
+/// Serves one connection, which may be idle for `timeout`.
+pub(super) async fn serve_one(world: &World, timeout: Duration) -> SocketAddr {
     let any = SocketAddr::from(([127, 0, 0, 1], 0));
     let listener = Listener::bind(any).await.expect("a port is free");
     let address = listener.local_addr().expect("it listens");
@@ -192,7 +192,7 @@ pub(super) async fn serve_one(world: &World, patience: Duration) -> SocketAddr {
     drop(spawn(async move {
         let (incoming, from) = listener.accept().await;
         let stream = incoming.handshake().await.expect("there is nothing to do");
-        serve_connection(stream, from, routes, patience).await;
+        serve_connection(stream, from, routes, timeout).await;
     }));
     address
 }
@@ -201,7 +201,7 @@ pub(super) async fn serve_one(world: &World, patience: Duration) -> SocketAddr {
 fn an_idle_connection_is_closed_and_a_waiting_one_is_not() {
     test(async {
         let world = World::real().await;
-        let patience = Duration::from_millis(50);
+        let timeout = Duration::from_millis(50);
         // Hyper itself waits forever for the rest of each of these.
         let answered = "GET /healthz HTTP/1.1\r\nhost: localhost\r\n\r\n";
         let unfinished = "GET /healthz HTTP/1.1\r\nhost: l";
@@ -212,19 +212,19 @@ fn an_idle_connection_is_closed_and_a_waiting_one_is_not() {
             answered,
             &[answered, unfinished].concat(),
         ] {
-            let silent = Stream::connect(serve_one(&world, patience).await).await;
+            let silent = Stream::connect(serve_one(&world, timeout).await).await;
             let mut silent = silent.expect("it listens");
             let written = silent.write_all(&mut BytesMut::from(sent)).await;
             written.expect("it is connected");
-            let heard = read_to_end(&mut silent).await;
+            let received = read_to_end(&mut silent).await;
             assert_eq!(
-                heard.starts_with(b"HTTP/1.1 200"),
+                received.starts_with(b"HTTP/1.1 200"),
                 sent.starts_with(answered)
             );
         }
 
         assert_eq!(world.post(LOCK).await.status, 200);
-        let (caller, closed) = Caller::connect(serve_one(&world, patience).await).await;
+        let (caller, closed) = Caller::connect(serve_one(&world, timeout).await).await;
         let waited = caller.post("/v1/locks/deploy/prod?wait=300ms").await;
         assert_eq!(waited.status(), 423);
         let closed = clock::timeout(IDLE_TIMEOUT / 3, closed);

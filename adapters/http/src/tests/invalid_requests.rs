@@ -311,12 +311,12 @@ fn a_client_that_never_ends_its_request_head_is_disconnected() {
                 .into_iter()
                 .chain(repeat(b'x'));
             for drop in drops {
-                let mut heard = BytesMut::new();
-                let mut said = BytesMut::from(&[drop][..]);
+                let mut received = BytesMut::new();
+                let mut bytes = BytesMut::from(&[drop][..]);
                 let pause = Duration::from_millis(5);
-                let told = async { stream.write_all(&mut said).await };
-                if told.await.is_err()
-                    || clock::timeout(pause, stream.read(&mut heard))
+                let write = async { stream.write_all(&mut bytes).await };
+                if write.await.is_err()
+                    || clock::timeout(pause, stream.read(&mut received))
                         .await
                         .is_some()
                 {
@@ -363,7 +363,7 @@ fn a_page_of_another_site_changes_nothing() {
 fn a_page_whose_name_leads_here_neither_reads_nor_changes() {
     test(async {
         let world = World::real().await;
-        let asked = async |headers: &[&str]| {
+        let send = async |headers: &[&str]| {
             let mut refused = Vec::new();
             for method in [Method::GET, Method::POST] {
                 let got = world
@@ -376,17 +376,17 @@ fn a_page_whose_name_leads_here_neither_reads_nor_changes() {
         };
         let page = "Accept-Language: en";
         let website = "Origin: http://website.example:7600";
-        assert_eq!(asked(&["Host: website.example:7600", page]).await, "Host");
+        assert_eq!(send(&["Host: website.example:7600", page]).await, "Host");
         assert_eq!(
-            asked(&["Host: website.example:7600", website]).await,
+            send(&["Host: website.example:7600", website]).await,
             "Host"
         );
         // Browsers accept this host name. A name for this machine may also have no dot.
-        assert_eq!(asked(&["Host: a`b.example:7600", website]).await, "Host");
-        assert_eq!(asked(&["Host: localhost4:7600", website]).await, "Host");
-        assert_eq!(asked(&["Host: 127.0.0.1:7600", website]).await, "Origin");
+        assert_eq!(send(&["Host: a`b.example:7600", website]).await, "Host");
+        assert_eq!(send(&["Host: localhost4:7600", website]).await, "Host");
+        assert_eq!(send(&["Host: 127.0.0.1:7600", website]).await, "Origin");
         assert_eq!(
-            asked(&["Host: localhost:7600", "Origin: null"]).await,
+            send(&["Host: localhost:7600", "Origin: null"]).await,
             "Origin"
         );
         for host in [
@@ -396,20 +396,20 @@ fn a_page_whose_name_leads_here_neither_reads_nor_changes() {
             "127.0.0.1",
         ] {
             let (origin, host) = (format!("Origin: http://{host}"), format!("Host: {host}"));
-            assert_eq!(asked(&[&host, &origin, page]).await, "", "{host}");
+            assert_eq!(send(&[&host, &origin, page]).await, "", "{host}");
         }
         // A browser without `Sec-Fetch-Site` behind nginx, with the configuration in the manual.
         let public = "Origin: https://locks.example";
-        assert_eq!(asked(&["Host: tenure", public, page]).await, "");
+        assert_eq!(send(&["Host: tenure", public, page]).await, "");
         // A proxy with TLS that passes on the host name.
         let site = "Sec-Fetch-Site: same-origin";
         assert_eq!(
-            asked(&["Host: locks.example", public, page, site]).await,
+            send(&["Host: locks.example", public, page, site]).await,
             ""
         );
         // Clients that are not browsers: curl, and the `fetch` of Node.js.
-        assert_eq!(asked(&["Host: locks.example"]).await, "");
+        assert_eq!(send(&["Host: locks.example"]).await, "");
         let node = ["Host: locks.example", page, "Sec-Fetch-Mode: cors"];
-        assert_eq!(asked(&node).await, "");
+        assert_eq!(send(&node).await, "");
     });
 }

@@ -77,8 +77,8 @@ fn a_limit_is_added_changed_shown_and_removed() {
             (201, "per-repo/web")
         );
         world.claim(WEB).await.assert_problem(423, "limited", None);
-        let shown = world.get("/v1/limits/per-repo").await.json();
-        assert_eq!(shown["overrides"][0]["group"], r#"repo="web""#, "{shown}");
+        let view = world.get("/v1/limits/per-repo").await.json();
+        assert_eq!(view["overrides"][0]["group"], r#"repo="web""#, "{view}");
 
         let removed = world.send_body(M::DELETE, "/v1/limits/per-repo", "").await;
         assert_eq!(removed.json(), json!({"name": "per-repo", "overrides": 1}));

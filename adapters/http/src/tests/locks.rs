@@ -25,8 +25,8 @@ fn a_plain_grant_is_five_fields_and_no_more() {
              \"holder\":\"alice\"}}\n"
         );
         assert_eq!(got.text, expected);
-        let (said, secret) = token.split_once('.').expect("fence and secret");
-        assert_eq!((said, secret.len()), (fence.to_string().as_str(), 64));
+        let (prefix, secret) = token.split_once('.').expect("fence and secret");
+        assert_eq!((prefix, secret.len()), (fence.to_string().as_str(), 64));
     });
 }
 
@@ -431,13 +431,13 @@ fn permits_are_shared_and_resized() {
         world.post("/v1/locks/a").await;
         let refused = world.post("/v1/locks/a:resize?capacity=4").await;
         refused.assert_problem(409, "no-permits", None);
-        for (said, code, field) in [
+        for (query, code, field) in [
             ("permits=3&capacity=2", "bad-value", "permits"),
             ("permits=1", "missing", "capacity"),
             ("capacity=1", "missing", "permits"),
             ("permits=1&capacity=2&mode=shared", "bad-value", "mode"),
         ] {
-            let got = world.post(&format!("/v1/locks/b?{said}")).await;
+            let got = world.post(&format!("/v1/locks/b?{query}")).await;
             got.assert_problem(400, code, Some(field));
         }
         let missing = world.post("/v1/locks/pool:resize").await;
@@ -542,8 +542,8 @@ fn the_cluster_tells_its_servers() {
     test(async {
         let world = World::real().await;
         world.post(ALICE).await;
-        let ask = world.request_leader(&M::GET, "/v1/cluster", &[], "");
-        let got = ask.await;
+        let response = world.request_leader(&M::GET, "/v1/cluster", &[], "");
+        let got = response.await;
         let json = got.json();
         assert_eq!((&json["server"], &json["leader"]), (&1.into(), &1.into()));
         assert_eq!(json["servers"][0]["http"], "127.0.0.1:7610");

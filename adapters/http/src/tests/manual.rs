@@ -193,7 +193,7 @@ fn the_walk_of_the_readme_goes_as_it_says() {
     let walk = blocks.find_map(|block| block.strip_prefix("console\n"));
     let steps = walk.expect("there is one").split("$ curl ").skip(1);
     let steps: Vec<Vec<&str>> = steps.map(|step| step.lines().collect()).collect();
-    let [take, wait, look, give] = steps.as_slice() else {
+    let [take, wait, inspect, give] = steps.as_slice() else {
         panic!("alice takes, bob waits, a client looks, alice gives back: {steps:?}");
     };
     test(async {
@@ -205,18 +205,18 @@ fn the_walk_of_the_readme_goes_as_it_says() {
             async move { run(&world, &waiting).await }
         });
         world.wait_for_queue("/v1/locks/deploy/prod", 1).await;
-        let seen = run(&world, look[0]).await;
+        let seen = run(&world, inspect[0]).await;
         let (before, _) = give[0].split_once("Lock-Token: ").expect("it has a token");
         let token = taken.json()["token"].clone();
         let token = token.as_str().expect("alice has one");
-        let given = run(&world, &format!("{before}Lock-Token: {token}'")).await;
-        let heard = [taken, seen, given, bob.await.expect("bob is answered")];
-        let shown = [take[1], look[1], give[1], give[2]];
-        for (heard, shown) in heard.iter().zip(shown) {
-            let text = heard.text.trim_end();
+        let released = run(&world, &format!("{before}Lock-Token: {token}'")).await;
+        let actual = [taken, seen, released, bob.await.expect("bob is answered")];
+        let expected = [take[1], inspect[1], give[1], give[2]];
+        for (actual, expected) in actual.iter().zip(expected) {
+            let text = actual.text.trim_end();
             assert!(
-                matches_pattern(text, &mask_numbers(shown)),
-                "{shown}\nbut it is\n{text}"
+                matches_pattern(text, &mask_numbers(expected)),
+                "{expected}\nbut it is\n{text}"
             );
         }
     });

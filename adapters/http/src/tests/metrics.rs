@@ -214,9 +214,9 @@ fn a_server_says_how_it_is_in_the_numbers_of_its_metrics() {
             ("decided", "tenure_log_decided_slot"),
             ("syncs", "tenure_log_sync_duration_seconds_count"),
         ] {
-            let told = status[field].as_f64().unwrap_or_default();
-            assert!(told > 0.0, "{field} of {status}");
-            assert!(told == world.metric(series).await, "{field} of {status}");
+            let reported = status[field].as_f64().unwrap_or_default();
+            assert!(reported > 0.0, "{field} of {status}");
+            assert!(reported == world.metric(series).await, "{field} of {status}");
         }
     });
 }
@@ -229,8 +229,8 @@ fn many_status_requests_are_one_query_to_another_server() {
         let other = Listener::bind(any).await.expect("a port is free");
         let mut members = config(2).members().to_vec();
         members[1].http = other.local_addr().expect("it listens").to_string();
-        let asked = Arc::new(AtomicUsize::new(0));
-        let count = Arc::clone(&asked);
+        let queries = Arc::new(AtomicUsize::new(0));
+        let count = Arc::clone(&queries);
         drop(spawn(async move {
             loop {
                 let (incoming, _) = other.accept().await;
@@ -244,13 +244,13 @@ fn many_status_requests_are_one_query_to_another_server() {
         let config = Config::new(ClusterId([7; 16]), NodeId::new(1), members);
         let world = World::with_config(config.expect("it is a cluster")).await;
         let world = Arc::new(world);
-        let ask = |world: Arc<World>| async move { world.get("/v1/servers").await };
-        let callers: Vec<_> = (0..6).map(|_| spawn(ask(Arc::clone(&world)))).collect();
+        let send = |world: Arc<World>| async move { world.get("/v1/servers").await };
+        let callers: Vec<_> = (0..6).map(|_| spawn(send(Arc::clone(&world)))).collect();
         for caller in callers {
-            let told = caller.await.expect("it does not panic").json();
-            assert_eq!(told["servers"][1]["status"]["id"], 2, "{told}");
+            let body = caller.await.expect("it does not panic").json();
+            assert_eq!(body["servers"][1]["status"]["id"], 2, "{body}");
         }
         // A client that asks during a round gets the result of the next one.
-        assert!(asked.load(Ordering::Relaxed) <= 2);
+        assert!(queries.load(Ordering::Relaxed) <= 2);
     });
 }

@@ -21,11 +21,11 @@ fn is_page(path: &str) -> bool {
 }
 
 impl ApiOperation {
-    /// The address of the operation, with the values of `given` for its parameters.
-    pub(super) fn address(&self, given: &BTreeMap<&str, String>) -> String {
+    /// The address of the operation, with the values of `values` for its parameters.
+    pub(super) fn address(&self, values: &BTreeMap<&str, String>) -> String {
         let mut address = self.path.to_owned();
         for name in self.path_parameters() {
-            let value = given.get(name).cloned();
+            let value = values.get(name).cloned();
             let value = value.unwrap_or_else(|| text(&self.example_of(name)));
             let value = value.replace('/', "%2F");
             address = address.replace(&format!("{{{name}}}"), &value);
@@ -127,12 +127,12 @@ async fn world_of_examples() -> (World, BTreeMap<&'static str, String>) {
         assert_eq!(world.post(&user).await.status, StatusCode::OK);
     }
     let join = "peer=127.0.0.1:7642&client=127.0.0.1:7641&http=127.0.0.1:7640";
-    let asks = world
+    let invitation = world
         .post("/v1/members:invite?approve=true")
         .await
         .str("secret");
     let joined = world
-        .post(&format!("/v1/members:join?secret={asks}&{join}"))
+        .post(&format!("/v1/members:join?secret={invitation}&{join}"))
         .await;
     let added = "peer=127.0.0.1:7622&client=127.0.0.1:7621&http=127.0.0.1:7620&role=observer";
     let added = world.post(&format!("/v1/members?{added}")).await;
@@ -147,7 +147,7 @@ async fn world_of_examples() -> (World, BTreeMap<&'static str, String>) {
             201
         );
     }
-    let given = [
+    let values = [
         (
             "item",
             world.post("/v1/queues/deploys/items").await.str("item"),
@@ -163,53 +163,53 @@ async fn world_of_examples() -> (World, BTreeMap<&'static str, String>) {
             world.post("/v1/members:invite").await.str("secret"),
         ),
     ];
-    (world, given.into())
+    (world, values.into())
 }
 
 #[test]
 fn every_example_does_what_it_says() {
     test(async {
         for operation in OPERATIONS {
-            let (mut world, mut given) = world_of_examples().await;
+            let (mut world, mut values) = world_of_examples().await;
             match operation.id {
                 // The server of the examples has no disk.
                 "saveSnapshot" => {
                     let id = SnapshotId::default();
                     world = World::scripted(vec![vec![Reply::Snapshot { id }]]).await;
                 }
-                "acquireLock" => drop(given.insert("lock", "deploy/eu".to_owned())),
-                "addUser" => drop(given.insert("user", "ann".to_owned())),
-                "approveMember" => drop(given.insert("member", "2".to_owned())),
+                "acquireLock" => drop(values.insert("lock", "deploy/eu".to_owned())),
+                "addUser" => drop(values.insert("user", "ann".to_owned())),
+                "approveMember" => drop(values.insert("member", "2".to_owned())),
                 "completeItem" | "failAttempt" => {
                     let taken = world.post("/v1/queues/deploys:take").await;
-                    given.insert("lock", percent_encode(&taken.str("lock")));
-                    given.insert("Lock-Token", taken.str("token"));
+                    values.insert("lock", percent_encode(&taken.str("lock")));
+                    values.insert("Lock-Token", taken.str("token"));
                 }
                 _ => {}
             }
             let headers = operation.all_headers();
             let headers = headers.filter(|name| operation.needs.contains(name));
             let headers: Vec<String> = headers
-                .map(|name| format!("{name}: {}", given[name]))
+                .map(|name| format!("{name}: {}", values[name]))
                 .collect();
             let mut headers: Vec<&str> = headers.iter().map(String::as_str).collect();
-            let mut said = operation.example_body();
-            for (name, value) in &mut said {
-                match given.get(name.as_str()) {
-                    Some(given) if value.is_number() => {
-                        *value = given.parse::<u64>().expect("a number").into()
+            let mut fields = operation.example_body();
+            for (name, value) in &mut fields {
+                match values.get(name.as_str()) {
+                    Some(values) if value.is_number() => {
+                        *value = values.parse::<u64>().expect("a number").into()
                     }
-                    Some(given) => *value = given.as_str().into(),
+                    Some(values) => *value = values.as_str().into(),
                     None => {}
                 }
             }
-            let mut address = operation.address(&given);
+            let mut address = operation.address(&values);
             let mut body = String::new();
             if operation.has_body() {
                 headers.push("content-type: application/json");
-                body = Value::Object(said).to_string();
+                body = Value::Object(fields).to_string();
             } else {
-                let pairs: Vec<String> = said
+                let pairs: Vec<String> = fields
                     .iter()
                     .map(|(name, value)| format!("{name}={}", text(value)))
                     .collect();
@@ -233,9 +233,9 @@ fn every_example_does_what_it_says() {
 #[test]
 fn every_operation_takes_what_is_written() {
     test(async {
-        let (world, given) = world_of_examples().await;
+        let (world, values) = world_of_examples().await;
         for operation in OPERATIONS {
-            let address = format!("{}?no-such-field=1", operation.address(&given));
+            let address = format!("{}?no-such-field=1", operation.address(&values));
             let method = operation.method.parse().expect("it is a method");
             let got = world.request(method, &address, &[], "").await;
             if ["isAlive", "isReady", "showMetrics", "listKeys"].contains(&operation.id) {
@@ -255,9 +255,9 @@ fn every_operation_takes_what_is_written() {
 #[test]
 fn an_address_refuses_methods_that_no_operation_has() {
     test(async {
-        let (world, given) = world_of_examples().await;
+        let (world, values) = world_of_examples().await;
         for operation in OPERATIONS {
-            let address = operation.address(&given);
+            let address = operation.address(&values);
             for method in ["GET", "PUT", "POST", "PATCH", "DELETE"] {
                 let is_it = |one: &ApiOperation| one.path == operation.path && one.method == method;
                 if !OPERATIONS.iter().any(is_it) {

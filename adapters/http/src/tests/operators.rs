@@ -92,8 +92,8 @@ fn an_operator_is_told_what_is_wrong_with_a_request() {
     test(async {
         let world = World::real().await;
         let id = session(&world).await.to_hex();
-        let ask = async |path: String| world.post(&path).await;
-        let said = "hard=true&reason=x";
+        let post = async |path: String| world.post(&path).await;
+        let query = "hard=true&reason=x";
         for (path, status, code, field) in [
             (format!("{id}:kill?reason=x"), 400, "missing", Some("hard")),
             (
@@ -102,19 +102,19 @@ fn an_operator_is_told_what_is_wrong_with_a_request() {
                 "missing",
                 Some("reason"),
             ),
-            (format!("7:kill?{said}"), 400, "bad-value", Some("session")),
+            (format!("7:kill?{query}"), 400, "bad-value", Some("session")),
             (
-                format!("{id}:kill?{said}&fence=7"),
+                format!("{id}:kill?{query}&fence=7"),
                 400,
                 "unknown-field",
                 Some("fence"),
             ),
-            (format!("{id}?{said}"), 405, "method-not-allowed", None),
+            (format!("{id}?{query}"), 405, "method-not-allowed", None),
         ] {
-            let got = ask(format!("/v1/sessions/{path}")).await;
+            let got = post(format!("/v1/sessions/{path}")).await;
             got.assert_problem(status, code, field);
         }
-        let got = ask(format!("/v1/sessions/{id}:kill?{said}")).await;
+        let got = post(format!("/v1/sessions/{id}:kill?{query}")).await;
         assert_eq!(got.status, 200, "it lives on until then: {}", got.text);
     });
 }
@@ -174,8 +174,8 @@ fn the_queue_shows_the_order_of_its_waiters() {
         };
         for (name, priority) in [("bob", ""), ("carol", "&priority=2")] {
             let key = format!("Idempotency-Key: {name}");
-            let asked = waits(name, priority);
-            let got = world.request(Method::POST, &asked, &[&key], "").await;
+            let target = waits(name, priority);
+            let got = world.request(Method::POST, &target, &[&key], "").await;
             assert_eq!(got.json()["position"], 1, "{}", got.text);
         }
         assert_listed(&world, ["bob", "carol"]).await;
@@ -187,11 +187,11 @@ fn the_queue_shows_the_order_of_its_waiters() {
         let names: Vec<_> = waiters.iter().map(|one| &one["holder"]).collect();
         assert_eq!(names, ["carol", "bob"]);
         assert_eq!(waiters[0]["priority"], 2);
-        let place = format!(
+        let url = format!(
             "/v1/tickets/{}",
             waiters[1]["ticket"].as_str().expect("it has one")
         );
-        let seen = world.get(&place).await.json();
+        let seen = world.get(&url).await.json();
         assert_eq!(
             (&seen["position"], &seen["ahead"][0]["holder"]),
             (&2.into(), &"carol".into())
@@ -213,15 +213,15 @@ fn the_queue_shows_the_order_of_its_waiters() {
         let got = world.request(Method::POST, &bob, &key, "").await;
         assert_eq!(got.json()["holder"], "bob", "{}", got.text);
         world
-            .get(&place)
+            .get(&url)
             .await
             .assert_problem(404, "no-such-ticket", None);
-        let place = format!(
+        let url = format!(
             "/v1/tickets/{}",
             waiters[0]["ticket"].as_str().expect("it has one")
         );
         for status in [200, 404] {
-            let got = world.request(Method::DELETE, &place, &[], "").await;
+            let got = world.request(Method::DELETE, &url, &[], "").await;
             assert_eq!(got.status, status, "{}", got.text);
         }
         world
@@ -268,8 +268,8 @@ fn what_ends_with_a_lock_is_told() {
         assert_eq!(got.status, 200, "{}", got.text);
         let fence = got.json()["fence"].to_string();
         let others = serde_json::json!(["part/a", "part/c"]);
-        let shown = world.get("/v1/locks/part%2Fb").await.json();
-        assert_eq!(shown["holders"][0]["others"], others);
+        let view = world.get("/v1/locks/part%2Fb").await.json();
+        assert_eq!(view["holders"][0]["others"], others);
         let forced = format!("/v1/locks/part%2Fb:force-unlock?hard=true&reason=late&fence={fence}");
         let forced = world.post(&forced).await.json();
         assert_eq!(forced["others"], others, "{forced}");

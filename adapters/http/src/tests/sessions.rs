@@ -14,8 +14,8 @@ struct Client {
 }
 
 impl Client {
-    async fn open(world: &World, said: &str) -> Self {
-        let got = world.post(&format!("/v1/sessions?{said}")).await;
+    async fn open(world: &World, query: &str) -> Self {
+        let got = world.post(&format!("/v1/sessions?{query}")).await;
         assert_eq!(got.status, 200, "{}", got.text);
         Self {
             id: got.str("session"),
@@ -69,8 +69,8 @@ fn a_lock_is_entered_again_and_left_as_often() {
         );
 
         let token = first.str("token");
-        let leave = async |said: &str| {
-            let address = format!("{A}?{said}");
+        let leave = async |query: &str| {
+            let address = format!("{A}?{query}");
             alice
                 .request_with_token(&world, &token, M::DELETE, &address)
                 .await
@@ -132,10 +132,10 @@ fn the_locks_of_a_session_end_with_it() {
         let got = alice.request(&world, M::POST, "/v1/locks/a?seq=1").await;
         assert_eq!(got.status, 200, "{}", got.text);
         assert_eq!(got.json()["ttl_ms"], serde_json::Value::Null);
-        let kept = alice
+        let renewed = alice
             .request_on_session(&world, M::POST, ":keepalive")
             .await;
-        assert_eq!(kept.json()["ttl_ms"], 4_000, "{}", kept.text);
+        assert_eq!(renewed.json()["ttl_ms"], 4_000, "{}", renewed.text);
         let bob = world.post("/v1/locks/a?holder=bob&wait=20s").await;
         assert_eq!(bob.str("holder"), "bob");
         for (method, verb) in [(M::POST, ":keepalive"), (M::GET, ""), (M::DELETE, "")] {
@@ -372,19 +372,19 @@ fn what_a_holder_does_is_done_in_its_session() {
             .request(&world, M::POST, "/v1/locks/a?seq=1")
             .await
             .str("token");
-        let ask = async |method, address: &str| {
+        let send = async |method, address: &str| {
             alice
                 .request_with_token(&world, &token, method, address)
                 .await
         };
-        let seen = ask(M::POST, "/v1/locks/a:verify").await.json();
+        let seen = send(M::POST, "/v1/locks/a:verify").await.json();
         assert_eq!(seen["held"], true, "{seen}");
-        let written = ask(M::POST, "/v1/locks/a:write?seq=2&value=x").await;
+        let written = send(M::POST, "/v1/locks/a:write?seq=2&value=x").await;
         assert_eq!(written.status, 200, "{}", written.text);
-        ask(M::PATCH, A)
+        send(M::PATCH, A)
             .await
             .assert_problem(409, "not-leased", None);
-        let less = ask(M::PATCH, "/v1/locks/a?mode=shared&seq=3").await;
+        let less = send(M::PATCH, "/v1/locks/a?mode=shared&seq=3").await;
         assert_eq!(less.json()["mode"], "shared", "{}", less.text);
 
         let wait = "/v1/locks/a?holder=bob&wait=20s&async=true";
@@ -393,7 +393,7 @@ fn what_a_holder_does_is_done_in_its_session() {
             .await;
         let hand = format!("/v1/locks/a:transfer?seq=4&to={}", bob.str("ticket"));
         for _ in 0..2 {
-            let got = ask(M::POST, &hand).await;
+            let got = send(M::POST, &hand).await;
             assert_eq!(got.status, 200, "{}", got.text);
         }
     });
@@ -404,20 +404,20 @@ fn a_number_names_one_request() {
     test(async {
         let world = World::real().await;
         let alice = Client::open(&world, "").await;
-        let ask = async |address: &str| alice.request(&world, M::POST, address).await;
-        let first = ask("/v1/locks/a?seq=1").await;
-        let other = ask("/v1/locks/b?seq=1").await;
+        let post = async |address: &str| alice.request(&world, M::POST, address).await;
+        let first = post("/v1/locks/a?seq=1").await;
+        let other = post("/v1/locks/b?seq=1").await;
         other.assert_problem(409, "request-id-reused", None);
-        assert_eq!(ask("/v1/locks/b?seq=3&done_through=0").await.status, 200);
+        assert_eq!(post("/v1/locks/b?seq=3&done_through=0").await.status, 200);
         assert_eq!(
-            ask("/v1/locks/a?seq=1").await.str("token"),
+            post("/v1/locks/a?seq=1").await.str("token"),
             first.str("token")
         );
-        assert_eq!(ask("/v1/locks/c?seq=4").await.status, 200);
-        ask("/v1/locks/a?seq=1")
+        assert_eq!(post("/v1/locks/c?seq=4").await.status, 200);
+        post("/v1/locks/a?seq=1")
             .await
             .assert_problem(409, "forgotten", None);
-        let far = ask("/v1/locks/d?seq=200&done_through=3").await;
+        let far = post("/v1/locks/d?seq=200&done_through=3").await;
         far.assert_problem(429, "session-busy", None);
     });
 }
@@ -427,7 +427,7 @@ fn slips_in_a_session_are_named() {
     test(async {
         let world = World::real().await;
         let alice = Client::open(&world, "identifier=alice").await;
-        let shown = alice.header.split_once(' ').expect("a value").1;
+        let secret = alice.header.split_once(' ').expect("a value").1;
         for (address, code, field) in [
             (A.to_owned(), "missing", "seq"),
             (format!("{A}?done_through=1"), "missing", "seq"),
@@ -438,7 +438,7 @@ fn slips_in_a_session_are_named() {
                 "bad-value",
                 "done_through",
             ),
-            (format!("{A}?seq=1&session={shown}"), "bad-value", "session"),
+            (format!("{A}?seq=1&session={secret}"), "bad-value", "session"),
             (
                 format!("{A}?seq=1&ttl=1m&reentrant=true"),
                 "bad-value",
@@ -463,7 +463,7 @@ fn slips_in_a_session_are_named() {
         assert_eq!(free["state"], "free", "nothing changed");
         // The secret may be in the body instead of the header.
         let form = ["content-type: application/x-www-form-urlencoded"];
-        let body = format!("session={shown}&seq=1");
+        let body = format!("session={secret}&seq=1");
         let got = world.request(M::POST, A, &form, &body).await;
         assert_eq!(got.str("session"), alice.id);
     });
@@ -527,12 +527,12 @@ fn a_session_is_told_what_operators_want() {
         let fence = &grant["fence"];
         let revoke = format!("/v1/locks/a:revoke?fence={fence}&after=20s&reason=x");
         assert_eq!(world.post(&revoke).await.status, 200);
-        let kept = alice
+        let renewed = alice
             .request_on_session(&world, M::POST, ":keepalive")
             .await
             .json();
-        assert_eq!(&kept["taken"][0]["fence"], fence, "{kept}");
-        let left = kept["taken"][0]["remaining_ms"].as_u64();
+        assert_eq!(&renewed["taken"][0]["fence"], fence, "{renewed}");
+        let left = renewed["taken"][0]["remaining_ms"].as_u64();
         assert!(left.is_some_and(|left| (10_000..=20_000).contains(&left)));
     });
 }
@@ -552,14 +552,14 @@ fn an_identifier_is_the_same_pairs_in_any_order_and_a_selector_finds_them() {
         open(web)
             .await
             .assert_problem(409, "identifier-in-use", None);
-        for (kept, is_doubtful) in [
+        for (id_text, is_doubtful) in [
             (db, false),
             ("web", false),
             ("{app=}", true),
             ("app=ci", false),
         ] {
-            let got = open(kept).await;
-            assert_eq!(got.str("identifier"), kept);
+            let got = open(id_text).await;
+            assert_eq!(got.str("identifier"), id_text);
             assert_eq!(got.text.contains("plain text, not pairs"), is_doubtful);
         }
         for (selector, expected) in [

@@ -47,16 +47,16 @@ pub(super) async fn send_text(stream: &mut Stream, text: &str) {
 }
 
 pub(super) async fn read_until(stream: &mut Stream, done: impl Fn(&str) -> bool) -> String {
-    let mut heard = BytesMut::new();
+    let mut received = BytesMut::new();
     let read = clock::timeout(Duration::from_secs(20), async {
-        while !done(&String::from_utf8_lossy(&heard)) {
-            if stream.read(&mut heard).await.expect("it is connected") == 0 {
+        while !done(&String::from_utf8_lossy(&received)) {
+            if stream.read(&mut received).await.expect("it is connected") == 0 {
                 break;
             }
         }
     });
     let is_in_time = read.await.is_some();
-    let text = String::from_utf8(heard.to_vec()).expect("answers are UTF-8");
+    let text = String::from_utf8(received.to_vec()).expect("answers are UTF-8");
     assert!(is_in_time, "only: {text}");
     text
 }
@@ -67,8 +67,8 @@ pub(super) async fn exchange(address: SocketAddr, text: &str) -> String {
     read_until(&mut stream, |_| false).await
 }
 
-fn refusal_series(why: &str) -> String {
-    format!("tenure_connections_refused_total{{listener=\"http\",why=\"{why}\"}}")
+fn refusal_series(reason: &str) -> String {
+    format!("tenure_connections_refused_total{{listener=\"http\",why=\"{reason}\"}}")
 }
 
 #[test]

@@ -38,8 +38,8 @@ impl Server {
         let any = SocketAddr::from(([127, 0, 0, 1], 0));
         let listener = Listener::bind(any).await.expect("a port is free");
         let address = listener.local_addr().expect("it listens");
-        let given = OperatorCerts::default();
-        let acceptor = TlsAcceptor::new(&server, &given, Port::Http);
+        let operator_certs = OperatorCerts::default();
+        let acceptor = TlsAcceptor::new(&server, &operator_certs, Port::Http);
         let mut served = served(world);
         let named: Arc<str> = authority.signing_id().to_string().into();
         let cluster = ClusterTlsInfo {
@@ -55,7 +55,7 @@ impl Server {
         Self {
             address,
             authority: authority.signing_id().to_string(),
-            given,
+            given: operator_certs,
             keyring,
             root: dialer(Some(&root)),
             stranger: dialer(None),
@@ -63,9 +63,9 @@ impl Server {
         }
     }
 
-    async fn request(&self, dialer: &Dialer, ask: &HttpRequest<'_>) -> (u16, Value) {
-        let said = send_to_address(dialer, (self.address, "tenure.internal"), ask).await;
-        said.expect("it answers")
+    async fn request(&self, dialer: &Dialer, request: &HttpRequest<'_>) -> (u16, Value) {
+        let response = send_to_address(dialer, (self.address, "tenure.internal"), request).await;
+        response.expect("it answers")
     }
 }
 
@@ -202,8 +202,8 @@ fn only_an_approval_admits_a_server_however_many_changes_come_between() {
         let (_, invited) = as_root("/v1/members:invite", &[("approve", "true")]).await;
         let secret = invited["secret"].as_str().expect("it is invited");
         let form = [("secret", secret), ("peer", "127.0.0.1:9602")];
-        let ask = post("/v1/members:join", &form);
-        let join = async || server.request(&server.stranger, &ask).await;
+        let request = post("/v1/members:join", &form);
+        let join = async || server.request(&server.stranger, &request).await;
         fill_history().await;
         assert_eq!(join().await.0, 503);
         for role in ["voter", "observer"] {
@@ -279,8 +279,8 @@ fn what_lasts_ends_when_the_certificate_by_which_it_was_asked_is_worth_nothing()
         assert_eq!(off.await.status, 200);
         let company = Authorities::from_secrets(&Secrets::new([8; 32])).expect("the key is good");
         let owner = LocalCertificate::for_root(&company).expect("the key is good");
-        let believed = server.given.trust_client_cas(company.pem().as_bytes(), b"");
-        believed.expect("it is an authority");
+        let trusted = server.given.trust_client_cas(company.pem().as_bytes(), b"");
+        trusted.expect("it is an authority");
         let ours = server.authority.parse().expect("it names an authority");
         let owner = Dialer::with(Connector::new(ours, Some(&owner)), OnLoopback::Tls);
         let distrust = || {
@@ -319,7 +319,7 @@ async fn assert_ends_with_cert(
     let refused = read_until(&mut waits, |text| text.contains("no configured CA")).await;
     assert!(refused.starts_with("HTTP/1.1 401 "), "{refused}");
     // The last chunk of each answer.
-    for lasting in [&mut events, &mut held] {
-        read_until(lasting, |text| text.ends_with("0\r\n\r\n")).await;
+    for stream in [&mut events, &mut held] {
+        read_until(stream, |text| text.ends_with("0\r\n\r\n")).await;
     }
 }

@@ -11,12 +11,12 @@ const TRACE: &str = "4bf92f3577b34da6a3ce929d0e0e4736";
 fn a_request_keeps_the_name_of_its_trace_and_gets_one_if_it_has_none() {
     test(async {
         let world = World::real().await;
-        let given = format!("traceparent: 00-{TRACE}-00f067aa0ba902b7-01");
-        let got = world.request(Method::POST, LOCK, &[&given], "").await;
+        let header = format!("traceparent: 00-{TRACE}-00f067aa0ba902b7-01");
+        let got = world.request(Method::POST, LOCK, &[&header], "").await;
         assert_eq!(got.header("request-id"), TRACE);
-        let drawn = world.get(LOCK).await;
-        let drawn = drawn.header("request-id");
-        assert_eq!(drawn.len(), 32, "{drawn}");
+        let generated = world.get(LOCK).await;
+        let generated = generated.header("request-id");
+        assert_eq!(generated.len(), 32, "{generated}");
         // An invalid trace is ignored.
         let later = format!("traceparent: 01-{TRACE}-00f067aa0ba902b7-01-what comes later");
         assert_eq!(
@@ -41,12 +41,12 @@ fn a_request_keeps_the_name_of_its_trace_and_gets_one_if_it_has_none() {
             assert_eq!(got.status, 200, "{odd}");
             let name = got.header("request-id");
             assert!(
-                name.len() == 32 && name != TRACE && name != drawn,
+                name.len() == 32 && name != TRACE && name != generated,
                 "{odd}: {name}"
             );
         }
         let twice = world
-            .request(Method::GET, LOCK, &[&given, &given], "")
+            .request(Method::GET, LOCK, &[&header, &header], "")
             .await;
         assert_ne!(twice.header("request-id"), TRACE);
     });

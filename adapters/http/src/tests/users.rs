@@ -29,32 +29,32 @@ fn a_job_locks_what_it_may_and_nothing_else() {
         let world = World::real().await;
         let job = add(&world, "ci", "lock deploy/*").await;
         let headers = [&*job];
-        let ask = |method, address: &'static str| world.request(method, address, &headers, "");
-        let held = ask(Method::POST, "/v1/locks/deploy/prod").await;
+        let send = |method, address: &'static str| world.request(method, address, &headers, "");
+        let held = send(Method::POST, "/v1/locks/deploy/prod").await;
         assert_eq!(held.json()["holder"], "ci", "{}", held.text);
-        let refused = ask(Method::POST, "/v1/locks/billing/7").await;
+        let refused = send(Method::POST, "/v1/locks/billing/7").await;
         refused.assert_problem(403, "forbidden", None);
         let detail = "user ci may not lock billing/7 in zone default; an admin can allow it: \
                       tenure user allow 'ci' 'lock billing/7'";
         assert_eq!(refused.str("detail"), detail);
-        assert!(is_forbidden(&ask(Method::GET, "/v1/users").await));
-        assert!(is_forbidden(&ask(Method::GET, "/metrics").await));
-        let listed = ask(Method::GET, "/v1/locks").await.json();
+        assert!(is_forbidden(&send(Method::GET, "/v1/users").await));
+        assert!(is_forbidden(&send(Method::GET, "/metrics").await));
+        let listed = send(Method::GET, "/v1/locks").await.json();
         assert_eq!(listed["locks"].as_array().map(Vec::len), Some(1));
-        let me = ask(Method::GET, "/v1/me").await.json();
+        let me = send(Method::GET, "/v1/me").await.json();
         let right = serde_json::json!({"verb": "lock", "locks": "deploy/*", "zone": "default"});
         assert_eq!((&me["user"], &me["rights"][0]), (&"ci".into(), &right));
         // With another right the job gets the other lock, too. It loses it at once when the right
         // is removed.
         let rule = "/v1/users/ci:allow?right=lock%20billing/7";
         assert_eq!(world.post(rule).await.status, 200);
-        assert_eq!(ask(Method::POST, "/v1/locks/billing/7").await.status, 200);
+        assert_eq!(send(Method::POST, "/v1/locks/billing/7").await.status, 200);
         let rule = "/v1/users/ci:disallow?right=lock%20billing/7";
         assert_eq!(world.post(rule).await.status, 200);
-        assert!(is_forbidden(&ask(Method::GET, "/v1/locks/billing/7").await));
+        assert!(is_forbidden(&send(Method::GET, "/v1/locks/billing/7").await));
         let removed = world.request(Method::DELETE, "/v1/users/ci", &[], "").await;
         assert_eq!(removed.status, 200, "{}", removed.text);
-        let unknown = ask(Method::GET, "/v1/locks/deploy/prod").await;
+        let unknown = send(Method::GET, "/v1/locks/deploy/prod").await;
         unknown.assert_problem(401, "unauthenticated", None);
         assert_eq!(unknown.header("www-authenticate"), "Bearer");
         assert_eq!(world.get("/v1/locks/deploy/prod").await.status, 200);
@@ -222,13 +222,13 @@ fn a_user_does_not_hear_which_zones_there_are() {
             (Method::GET, "tickets/7"),
             (Method::POST, "sessions"),
         ] {
-            let said = async |zone: &str| {
+            let respond = async |zone: &str| {
                 let address = format!("/v1/zones/{zone}/{rest}");
                 let got = world.request(method.clone(), &address, &[&job], "").await;
                 assert!(is_forbidden(&got), "{address}: {}", got.text);
                 got.text.replace(zone, "ZONE")
             };
-            assert_eq!(said("secret").await, said("absent").await);
+            assert_eq!(respond("secret").await, respond("absent").await);
         }
         // Clients could forge a cursor for a zone that does not exist, if cursors contained the
         // zone's number.
@@ -294,7 +294,7 @@ fn every_operation_is_allowed_exactly_to_users_with_the_right() {
         ];
         let token = world.post("/v1/locks/deploy/prod").await.str("token");
         let session = world.post("/v1/sessions").await;
-        let given = BTreeMap::from([
+        let values = BTreeMap::from([
             ("Lock-Token", token),
             ("Lock-Session", session.str("secret")),
             ("session", session.str("session")),
@@ -304,10 +304,10 @@ fn every_operation_is_allowed_exactly_to_users_with_the_right() {
             let headers = operation.all_headers();
             let headers = headers.filter(|name| operation.needs.contains(name));
             let headers: Vec<String> = headers
-                .map(|name| format!("{name}: {}", given[name]))
+                .map(|name| format!("{name}: {}", values[name]))
                 .collect();
             let method: Method = operation.method.parse().expect("it is a method");
-            let address = operation.address(&given);
+            let address = operation.address(&values);
             let mut body = String::new();
             if operation.has_body() {
                 body = serde_json::Value::Object(operation.example_body()).to_string();

@@ -44,13 +44,13 @@ fn a_grant_warns_of_parameters_that_may_be_mistakes() {
             assert_eq!(got.status, 200, "{address}: {}", got.text);
             got.json()["warnings"].to_string()
         };
-        let told = warned("/v1/locks/a?ttl=3600&wait=30").await;
-        for what in [
+        let warnings = warned("/v1/locks/a?ttl=3600&wait=30").await;
+        for expected in [
             "`ttl` has no unit: it means 3600 ms",
             "`wait` has no unit",
             r#"\"30s\""#,
         ] {
-            assert!(told.contains(what), "{told}");
+            assert!(warnings.contains(expected), "{warnings}");
         }
         assert_eq!(warned("/v1/locks/b?ttl_ms=5000&wait=0").await, "null");
         assert!(warned("/v1/sessions?ttl=3600").await.contains("3600 ms"));

@@ -62,33 +62,33 @@ fn a_store_is_told_what_is_wrong_with_its_query() {
         let (token, fence) = (grant.str("token"), &grant.json()["fence"]);
         let right = format!("Lock-Token: {token}");
         let wrong = format!("Lock-Token: {fence}.{}", "0".repeat(64));
-        let ask = async |query: &str, headers: &[&str]| {
+        let verify = async |query: &str, headers: &[&str]| {
             world
                 .request(M::POST, &format!("{VERIFY}{query}"), headers, "")
                 .await
         };
-        ask("", &[&wrong])
+        verify("", &[&wrong])
             .await
             .assert_problem(403, "bad-proof", None);
-        ask("?fence=1", &[&right])
+        verify("?fence=1", &[&right])
             .await
             .assert_problem(412, "fence-mismatch", Some("fence"));
-        ask("", &[&right, "If-Match: \"1\""]).await.assert_problem(
+        verify("", &[&right, "If-Match: \"1\""]).await.assert_problem(
             412,
             "fence-mismatch",
             Some("If-Match"),
         );
-        let other = ask(&format!("?fence={fence}"), &["If-Match: \"1\""]).await;
+        let other = verify(&format!("?fence={fence}"), &["If-Match: \"1\""]).await;
         other.assert_problem(412, "fence-mismatch", Some("If-Match"));
         let same = format!("If-Match: \"{fence}\"");
-        assert_eq!(ask("", &[&same]).await.json()["held"], true);
-        ask("", &[])
+        assert_eq!(verify("", &[&same]).await.json()["held"], true);
+        verify("", &[])
             .await
             .assert_problem(400, "missing", Some("fence"));
-        ask("?fence=x", &[])
+        verify("?fence=x", &[])
             .await
             .assert_problem(400, "bad-value", Some("fence"));
-        ask("?fence=1&ttl=5s", &[])
+        verify("?fence=1&ttl=5s", &[])
             .await
             .assert_problem(400, "unknown-field", Some("ttl"));
     });

@@ -174,8 +174,8 @@ fn a_restarted_worker_finds_the_address_of_its_item_in_its_session() {
         world.push("").await;
         let taken = world.request(M::POST, &take, &by, "").await;
         let address = format!("/v1/sessions/{}", session.str("session"));
-        let shown = world.request(M::GET, &address, &by, "").await.json();
-        assert_eq!(shown["grants"][0]["location"], *taken.str("location"));
+        let view = world.request(M::GET, &address, &by, "").await.json();
+        assert_eq!(view["grants"][0]["location"], *taken.str("location"));
     });
 }
 
@@ -452,23 +452,23 @@ fn a_rule_with_pairs_gives_a_user_one_queue() {
             .await
             .str("api_key");
         let key = format!("authorization: Bearer {key}");
-        let ask = async |method, address: &str| world.request(method, address, &[&key], "").await;
-        let me = ask(M::GET, "/v1/me").await.json();
+        let send = async |method, address: &str| world.request(method, address, &[&key], "").await;
+        let me = send(M::GET, "/v1/me").await.json();
         assert_eq!(me["rights"][0]["locks"], r#"{_queue="q", *}"#);
         assert_eq!(world.post("/v1/queues/other/items").await.status, 200);
         assert_eq!(
-            ask(M::POST, &format!("{ITEMS}?channel=n=1u8&data=x"))
+            send(M::POST, &format!("{ITEMS}?channel=n=1u8&data=x"))
                 .await
                 .status,
             200
         );
-        assert_eq!(data(&ask(M::POST, TAKE).await), "x");
+        assert_eq!(data(&send(M::POST, TAKE).await), "x");
         for address in ["/v1/queues/other/items", "/v1/queues/other:take"] {
-            ask(M::POST, address)
+            send(M::POST, address)
                 .await
                 .assert_problem(403, "forbidden", None);
         }
-        let seen = ask(M::GET, "/v1/queues").await.json();
+        let seen = send(M::GET, "/v1/queues").await.json();
         assert_eq!(seen["queues"].as_array().map(Vec::len), Some(1), "{seen}");
         let all = world.paged("/v1/queues?", ("queues", "queue")).await;
         assert_eq!(all, json!(["other", "q"]));
@@ -486,7 +486,7 @@ fn reserved_names_are_locked_and_listed_only_on_request() {
             world.paged("/v1/locks?", ("locks", "lock")).await,
             json!([])
         );
-        let asked = world.paged("/v1/locks?selector=_own=any", ("locks", "lock"));
-        assert_eq!(asked.await, json!(["{_own=1u8}"]));
+        let listed = world.paged("/v1/locks?selector=_own=any", ("locks", "lock"));
+        assert_eq!(listed.await, json!(["{_own=1u8}"]));
     });
 }

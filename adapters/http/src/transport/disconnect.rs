@@ -57,8 +57,8 @@ impl ReadAheadStream {
     /// Reads ahead until the end of the connection.
     fn poll_eof(&mut self, context: &mut Context<'_>) -> Poll<()> {
         while self.ahead.len() < AHEAD_BYTES_MAX {
-            let mut room = [0; 1024];
-            let mut read = ReadBuf::new(&mut room);
+            let mut buffer = [0; 1024];
+            let mut read = ReadBuf::new(&mut buffer);
             let polled = Pin::new(&mut self.stream).poll_read(context, read.unfilled());
             if ready!(polled).is_err() || read.filled().is_empty() {
                 break;
@@ -75,12 +75,12 @@ impl Read for SharedSocket {
         context: &mut Context<'_>,
         mut buffer: ReadBufCursor<'_>,
     ) -> Poll<io::Result<()>> {
-        let mut heard = lock(&self.0);
-        if heard.ahead.is_empty() {
-            return Pin::new(&mut heard.stream).poll_read(context, buffer);
+        let mut socket = lock(&self.0);
+        if socket.ahead.is_empty() {
+            return Pin::new(&mut socket.stream).poll_read(context, buffer);
         }
-        let count = heard.ahead.len().min(buffer.remaining());
-        buffer.put_slice(&heard.ahead.split_to(count));
+        let count = socket.ahead.len().min(buffer.remaining());
+        buffer.put_slice(&socket.ahead.split_to(count));
         Poll::Ready(Ok(()))
     }
 }
@@ -108,8 +108,8 @@ impl Write for SharedSocket {
         let len: usize = parts.iter().map(|part| part.len()).sum();
         let mut joined = Vec::with_capacity(len.min(WRITE_BYTES_MAX));
         for part in parts {
-            let room = WRITE_BYTES_MAX - joined.len();
-            joined.extend_from_slice(&part[..part.len().min(room)]);
+            let remaining = WRITE_BYTES_MAX - joined.len();
+            joined.extend_from_slice(&part[..part.len().min(remaining)]);
         }
         self.poll_write(context, &joined)
     }

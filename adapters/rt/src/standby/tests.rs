@@ -8,15 +8,15 @@ use std::time::Duration;
 /// Begins a call that hangs until the sender is dropped. It then reports its thread.
 async fn hang() -> (Sender<()>, oneshot::Receiver<ThreadId>) {
     let (release, released) = channel::<()>();
-    let (tell, told) = oneshot::channel();
+    let (sender, receiver) = oneshot::channel();
     let submitted = submit(Box::new(move || {
         let waited = released.recv_timeout(Duration::from_secs(20));
         assert_eq!(waited, Err(std::sync::mpsc::RecvTimeoutError::Disconnected));
-        tell.send(thread::current().id()).expect("the test waits");
+        sender.send(thread::current().id()).expect("the test waits");
     }));
     assert!(submitted.is_ok() && has_pending_call());
     run_pending_call().await;
-    (release, told)
+    (release, receiver)
 }
 
 #[test]
@@ -24,13 +24,13 @@ fn tasks_and_timers_run_while_a_call_hangs_and_the_main_thread_returns() {
     let main = thread::current().id();
     let ran = block_on(async {
         for _ in 0..3 {
-            let (release, told) = hang().await;
+            let (release, receiver) = hang().await;
             assert_ne!(thread::current().id(), main);
             let timer = spawn(clock::sleep(Duration::from_millis(1)));
             timer.await.expect("no panic");
             assert!(submit(Box::new(|| ())).is_err(), "one call at a time");
             drop(release);
-            assert_eq!(told.await, Ok(main));
+            assert_eq!(receiver.await, Ok(main));
             while thread::current().id() != main {
                 crate::yield_now().await;
             }
@@ -42,8 +42,8 @@ fn tasks_and_timers_run_while_a_call_hangs_and_the_main_thread_returns() {
 #[test]
 fn the_main_future_may_end_on_the_standby_thread() {
     let ended = block_on(async { Some(hang().await.1) });
-    let told = ended.expect("the runtime starts");
-    assert!(told.is_some_and(|mut told| told.try_recv().is_ok()));
+    let receiver = ended.expect("the runtime starts");
+    assert!(receiver.is_some_and(|mut receiver| receiver.try_recv().is_ok()));
 }
 
 #[test]

@@ -104,7 +104,7 @@ impl StandbyState<'_> {
     }
 
     fn run_standby_loop(&self) {
-        let (mut seen, mut idle_looks) = (0, IDLE_POLLS_MAX);
+        let (mut seen, mut idle_polls) = (0, IDLE_POLLS_MAX);
         loop {
             let mut calls = lock(&self.calls);
             if calls.is_over {
@@ -112,14 +112,14 @@ impl StandbyState<'_> {
             }
             let is_same = std::mem::replace(&mut seen, calls.begun) == calls.begun;
             let is_calling = calls.begun > calls.ended;
-            idle_looks = if is_same && !is_calling {
-                idle_looks + 1
+            idle_polls = if is_same && !is_calling {
+                idle_polls + 1
             } else {
                 0
             };
-            calls.is_standby_asleep = idle_looks > IDLE_POLLS_MAX;
+            calls.is_standby_asleep = idle_polls > IDLE_POLLS_MAX;
             drop(calls);
-            if idle_looks > IDLE_POLLS_MAX {
+            if idle_polls > IDLE_POLLS_MAX {
                 thread::park();
                 continue;
             }

@@ -98,8 +98,8 @@ struct Authority {
 
 impl Debug for Authority {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
-        let mut shown = f.debug_tuple("Authority");
-        shown.field(&self.id).field(&self.other).finish()
+        let mut tuple = f.debug_tuple("Authority");
+        tuple.field(&self.id).field(&self.other).finish()
     }
 }
 

@@ -33,11 +33,11 @@ struct RevocationList {
 impl RevocationList {
     /// Parses the list with this `number` in its file.
     fn parse(der: &[u8], number: usize, anchors: &[Certificate]) -> Result<Self, CertError> {
-        let refused = |why| CertError::List { number, why };
+        let refused = |reason| CertError::List { number, why: reason };
         let signed = SignedDer::parse(der).ok_or(refused("is damaged"))?;
         if signed.is_list_of_version_1() {
-            let why = "has version 1: make one of version 2, with OpenSSL by setting `crlnumber`";
-            return Err(refused(why));
+            let reason = "has version 1: make one of version 2, with OpenSSL by setting `crlnumber`";
+            return Err(refused(reason));
         }
         let list = OwnedCertRevocationList::from_der(der).map_err(|error| match error {
             Error::UnsupportedDeltaCrl => refused("is a delta list: use a complete one"),

@@ -29,7 +29,7 @@ impl LifoSemaphore {
 
     /// Waits for a permit. The future may be dropped at any time.
     pub(super) async fn acquire(&'static self) -> LifoPermit {
-        let (give, given) = oneshot::channel();
+        let (give, receiver) = oneshot::channel();
         {
             let mut state = lock(&self.0);
             if state.free > 0 {
@@ -42,7 +42,7 @@ impl LifoSemaphore {
             }
             state.waiting.push_back(give);
         }
-        given
+        receiver
             .await
             .expect("a waiter stays in the queue until it has a permit")
     }

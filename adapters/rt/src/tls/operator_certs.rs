@@ -63,8 +63,8 @@ pub enum CertError {
 
 impl CertError {
     pub(super) const fn from_parse_error(number: usize, error: &webpki::Error) -> Self {
-        let why = parse_error_reason(error);
-        Self::Certificate { number, why }
+        let reason = parse_error_reason(error);
+        Self::Certificate { number, why: reason }
     }
 }
 
@@ -100,9 +100,9 @@ impl OperatorCerts {
     /// Begins without certificates. Clients reach the server by these `names` too, besides the hosts
     /// of its own addresses.
     pub fn with_names(names: Vec<String>) -> Self {
-        let given = Self::default();
-        given.0.send_modify(|known| known.names = names);
-        given
+        let certs = Self::default();
+        certs.0.send_modify(|known| known.names = names);
+        certs
     }
 
     /// The further names of the server, such as that of a load balancer.

@@ -91,7 +91,7 @@ impl CertificateChecker {
                 .and_then(|name| intern_user_name(&name))
             {
                 Ok(name) => AuthenticatedUser::Certified(name),
-                Err(why) => AuthenticatedUser::Refused(why.into()),
+                Err(reason) => AuthenticatedUser::Refused(reason.into()),
             },
         }
     }
@@ -146,12 +146,12 @@ impl PeerIdentity {
         let CallerCredential::Certificate { checker, .. } = &*self.0 else {
             return std::future::pending().await;
         };
-        let (mut authorities, mut given) =
+        let (mut authorities, mut operator_certs) =
             (checker.authorities.subscribe(), checker.given.subscribe());
         while self.user() == *user {
             let changed = select! { biased;
                 changed = authorities.changed() => changed,
-                changed = given.changed() => changed,
+                changed = operator_certs.changed() => changed,
             };
             if changed.is_err() {
                 return;
@@ -171,14 +171,14 @@ fn intern_user_name(name: &str) -> Result<&'static str, String> {
             "the certificate names {name:?}, which is not a valid user name"
         ));
     }
-    let mut kept = lock(&KEPT);
-    if let Some(known) = kept.get(user.as_str()) {
+    let mut names = lock(&KEPT);
+    if let Some(known) = names.get(user.as_str()) {
         return Ok(known);
     }
-    if kept.len() >= KEPT_MAX {
+    if names.len() >= KEPT_MAX {
         return Err("too many different certificates since the server started".to_owned());
     }
     let user: &'static str = Box::leak(user.into_boxed_str());
-    kept.insert(user);
+    names.insert(user);
     Ok(user)
 }

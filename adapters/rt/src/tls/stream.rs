@@ -215,11 +215,11 @@ async fn send_handshake_error(
         error,
         Error::InvalidMessage(InvalidMessage::InvalidContentType)
     );
-    let said = match for_plain.filter(|_| is_plain) {
+    let sent = match for_plain.filter(|_| is_plain) {
         Some(text) => answer_plain(socket, text).await,
         None => poll_fn(|context| poll_send(socket, tls, context)).await,
     };
-    if let Err(error) = said {
+    if let Err(error) = sent {
         tracing::debug!(%error, "a client can't be told why its handshake failed");
     }
 }

@@ -27,12 +27,12 @@ async fn listen(authority: &Authorities, port: Port) -> Listener {
 }
 
 /// A listener of a server with certificates that an operator provided.
-async fn listen_with(authority: &Authorities, given: &OperatorCerts, port: Port) -> Listener {
+async fn listen_with(authority: &Authorities, certs: &OperatorCerts, port: Port) -> Listener {
     let hosts = vec!["db1.example".to_owned(), "127.0.0.1".to_owned()];
     let server = LocalCertificate::for_server(authority, hosts).expect("the names are good");
     let any = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
     let listener = Listener::bind(any).await.expect("a port is free");
-    listener.with_tls(Some(TlsAcceptor::new(&server, given, port)))
+    listener.with_tls(Some(TlsAcceptor::new(&server, certs, port)))
 }
 
 /// Connects a dialer to a listener. Returns the result of each side.
@@ -50,11 +50,11 @@ async fn connect_pair(
 async fn assert_delivers(from: &mut Stream, to: &mut Stream, text: &str) {
     let mut output = BytesMut::from(text);
     from.write_all(&mut output).await.expect("it is connected");
-    let mut heard = BytesMut::new();
-    while heard.len() < text.len() {
-        assert_ne!(to.read(&mut heard).await.expect("it is connected"), 0);
+    let mut received = BytesMut::new();
+    while received.len() < text.len() {
+        assert_ne!(to.read(&mut received).await.expect("it is connected"), 0);
     }
-    assert_eq!(heard, text);
+    assert_eq!(received, text);
 }
 
 #[test]
@@ -181,10 +181,10 @@ fn a_peer_that_speaks_no_tls_is_told_so() {
 
         let listener = listen(&ours, Port::Http).await;
         let address = listener.local_addr().expect("it listens");
-        let asked = spawn(async move {
+        let client = spawn(async move {
             let mut stream = Stream::connect(address).await.expect("it listens");
-            let mut ask = BytesMut::from("GET /v1/locks HTTP/1.1\r\nHost: a\r\n\r\n");
-            stream.write_all(&mut ask).await.expect("it is taken");
+            let mut request = BytesMut::from("GET /v1/locks HTTP/1.1\r\nHost: a\r\n\r\n");
+            stream.write_all(&mut request).await.expect("it is taken");
             let mut answer = BytesMut::new();
             while matches!(stream.read(&mut answer).await, Ok(1..)) {}
             answer
@@ -196,7 +196,7 @@ fn a_peer_that_speaks_no_tls_is_told_so() {
             .err()
             .expect("it is no handshake");
         assert_eq!(error.to_string(), "it does not use TLS");
-        let answer = asked.await.expect("it ends");
+        let answer = client.await.expect("it ends");
         let answer = std::str::from_utf8(&answer).expect("it is text");
         assert!(answer.starts_with("HTTP/1.1 400 "), "{answer}");
         let (head, body) = answer.split_once("\r\n\r\n").expect("it has a body");

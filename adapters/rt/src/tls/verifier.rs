@@ -52,19 +52,19 @@ impl TrustedAuthorities {
 /// The role that an accepted authority certifies for the owner of a certificate. None if none of
 /// them signed the certificate.
 pub(super) fn certified_role(
-    believed: &TrustedAuthorities,
+    trusted: &TrustedAuthorities,
     chain: &[CertificateDer<'_>],
 ) -> Option<CertificateRole> {
     let (chain, now) = (chain.split_first()?, UnixTime::now());
     [CertificateRole::Server, CertificateRole::Root]
         .into_iter()
-        .find(|role| verify_chain(believed, chain, *role, KeyUsage::client_auth(), now).is_ok())
+        .find(|role| verify_chain(trusted, chain, *role, KeyUsage::client_auth(), now).is_ok())
 }
 
 /// Checks that an accepted authority signed this certificate, for this role and use. The new
 /// authority may stand between them, if the old one signed it.
 fn verify_chain(
-    believed: &TrustedAuthorities,
+    trusted: &TrustedAuthorities,
     (leaf, others): (&CertificateDer<'_>, &[CertificateDer<'_>]),
     role: CertificateRole,
     usage: KeyUsage,
@@ -74,7 +74,7 @@ fn verify_chain(
         .iter()
         .filter_map(|one| anchor_from_trusted_cert(one).ok());
     let is_ours =
-        |anchor: &_| believed.contains(AuthorityId::from_public_key(&spki_for_anchor(anchor)));
+        |anchor: &_| trusted.contains(AuthorityId::from_public_key(&spki_for_anchor(anchor)));
     let anchors: Vec<_> = anchors.filter(is_ours).collect();
     if anchors.is_empty() {
         return Err(webpki::Error::UnknownIssuer);
@@ -137,12 +137,12 @@ impl ServerCertVerifier for ServerVerifier {
 
 /// Checks the certificate of a server of the cluster, for a handshake.
 fn verify_server_chain(
-    believed: &TrustedAuthorities,
+    trusted: &TrustedAuthorities,
     chain: (&CertificateDer<'_>, &[CertificateDer<'_>]),
     usage: KeyUsage,
     now: UnixTime,
 ) -> Result<(), CertificateError> {
-    verify_chain(believed, chain, CertificateRole::Server, usage, now).map_err(
+    verify_chain(trusted, chain, CertificateRole::Server, usage, now).map_err(
         |error| match error {
             webpki::Error::UnknownIssuer => CertificateError::UnknownIssuer,
             webpki::Error::InvalidSignatureForPublicKey => CertificateError::BadSignature,

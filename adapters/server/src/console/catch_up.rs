@@ -37,11 +37,11 @@ pub(crate) async fn show_progress(config: PublishedConfig, dialer: Dialer, regis
 
 /// The last entry that another server has applied. Zero if none answers.
 async fn fetch_peers_applied(config: &PublishedConfig, dialer: &Dialer) -> u64 {
-    let (config, ask) = (config.current(), HttpRequest::get("/v1/server"));
+    let (config, request) = (config.current(), HttpRequest::get("/v1/server"));
     let mut last = 0;
     for member in config.members().iter().filter(|it| it.node != config.me()) {
         let answer =
-            clock::timeout(REQUEST_TIMEOUT, send_to_host(dialer, &member.http, &ask)).await;
+            clock::timeout(REQUEST_TIMEOUT, send_to_host(dialer, &member.http, &request)).await;
         if let Some(Ok((200, status))) = answer {
             last = last.max(status["applied"].as_u64().unwrap_or_default());
         }

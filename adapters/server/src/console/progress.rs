@@ -68,11 +68,11 @@ struct ByteCount {
 
 impl Progress {
     /// Begins work on `total` bytes, if their number is known.
-    pub fn of_bytes(what: &'static str, total: Option<u64>) -> Self {
+    pub fn of_bytes(label: &'static str, total: Option<u64>) -> Self {
         let done = 0;
         Self {
             line: ProgressLine::on_terminal(),
-            count: ByteCount { what, done, total },
+            count: ByteCount { what: label, done, total },
         }
     }
 
@@ -93,26 +93,26 @@ impl fmt::Display for ByteCount {
     }
 }
 
-/// Shows `what` and the seconds that have passed, until `work` is done.
-pub async fn show_elapsed<T>(what: &str, work: impl Future<Output = T>) -> T {
+/// Shows `label` and the seconds that have passed, until `work` is done.
+pub async fn show_elapsed<T>(label: &str, work: impl Future<Output = T>) -> T {
     let (mut work, began) = (pin!(work), clock::now());
     let Some(mut line) = ProgressLine::on_terminal() else {
         return work.await;
     };
     loop {
         let seconds = clock::now().since(began).as_secs();
-        line.update(format!("{what}: {seconds} s"));
+        line.update(format!("{label}: {seconds} s"));
         if let Some(done) = clock::timeout(INTERVAL, &mut work).await {
             return done;
         }
     }
 }
 
-/// Shows `what` until `work` is done, which blocks its thread and cannot count its steps.
-pub(crate) fn show_while_blocking<T>(what: &str, work: impl FnOnce() -> T) -> T {
+/// Shows `label` until `work` is done, which blocks its thread and cannot count its steps.
+pub(crate) fn show_while_blocking<T>(label: &str, work: impl FnOnce() -> T) -> T {
     let mut line = ProgressLine::on_terminal();
     if let Some(line) = &mut line {
-        line.update(format!("{what} …"));
+        line.update(format!("{label} …"));
     }
     work()
 }
@@ -129,8 +129,8 @@ mod tests {
             (None, "Saving: 3 MiB"),
         ];
         for (total, expected) in cases {
-            let (what, done) = ("Saving", 3 << 20);
-            assert_eq!(ByteCount { what, done, total }.to_string(), expected);
+            let (label, done) = ("Saving", 3 << 20);
+            assert_eq!(ByteCount { what: label, done, total }.to_string(), expected);
         }
     }
 }

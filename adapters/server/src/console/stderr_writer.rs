@@ -160,10 +160,10 @@ impl StderrQueue {
         }
     }
 
-    fn flush(&self, patience: Duration) {
+    fn flush(&self, timeout: Duration) {
         let waits = |queue: &mut StderrBuffer| queue.is_writing || !queue.lines.is_empty();
         let queue = self.lock_buffer();
-        drop(self.written.wait_timeout_while(queue, patience, waits));
+        drop(self.written.wait_timeout_while(queue, timeout, waits));
     }
 }
 

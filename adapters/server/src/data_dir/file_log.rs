@@ -151,7 +151,7 @@ impl SnapshotStore<Truncation> for FileSnapshotStore {
                 (tenure_disk::SnapshotOutcome::Durable, Some(machine)) => {
                     SnapshotOutcome::Restored(machine)
                 }
-                (tenure_disk::SnapshotOutcome::GivenUp(why), _) => SnapshotOutcome::GivenUp(why),
+                (tenure_disk::SnapshotOutcome::GivenUp(reason), _) => SnapshotOutcome::GivenUp(reason),
             },
         )
     }

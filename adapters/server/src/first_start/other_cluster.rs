@@ -92,10 +92,10 @@ pub(super) async fn check_invitation(
     dialer: &Dialer,
 ) -> Result<(), OtherClusterError> {
     let names = how.addresses.iter().filter(|_| how.proof.is_some());
-    let asked = names.map(|name| (name, spawn(probe_clusters(dialer.clone(), name.clone()))));
+    let probes = names.map(|name| (name, spawn(probe_clusters(dialer.clone(), name.clone()))));
     let mut answers = Vec::new();
-    for (name, asked) in asked.collect::<Vec<_>>() {
-        let found = asked.await.unwrap_or_default();
+    for (name, probes) in probes.collect::<Vec<_>>() {
+        let found = probes.await.unwrap_or_default();
         answers.extend(found.into_iter().map(|found| (name.clone(), found)));
     }
     match find_conflict(own, answers) {
@@ -156,11 +156,11 @@ pub(crate) async fn watch_for_successor(
 async fn probe_clusters(dialer: Dialer, name: String) -> Vec<ClusterProbe> {
     let addresses = clock::timeout(RESOLVE_TIMEOUT, resolve_all(&name)).await;
     let addresses = addresses.and_then(Result::ok).unwrap_or_default();
-    let asked = addresses.into_iter().map(|address| {
+    let probes = addresses.into_iter().map(|address| {
         let (dialer, name) = (dialer.clone(), name.clone());
         spawn(async move {
-            let ask = HttpRequest::get("/v1/cluster");
-            let answer = send_to_address(&dialer, (address, &name), &ask);
+            let request = HttpRequest::get("/v1/cluster");
+            let answer = send_to_address(&dialer, (address, &name), &request);
             match clock::timeout(ANSWER_TIMEOUT, answer).await? {
                 Ok((_, body)) => {
                     let id = u128::from_str_radix(body["cluster"].as_str()?, 16).ok()?;
@@ -171,8 +171,8 @@ async fn probe_clusters(dialer: Dialer, name: String) -> Vec<ClusterProbe> {
         })
     });
     let mut found = Vec::new();
-    for asked in asked.collect::<Vec<_>>() {
-        found.extend(asked.await.ok().flatten());
+    for probes in probes.collect::<Vec<_>>() {
+        found.extend(probes.await.ok().flatten());
     }
     found
 }

@@ -104,8 +104,8 @@ impl Reporter {
         mut waits: watch::Receiver<String>,
     ) -> Infallible {
         while waits.changed().await.is_ok() {
-            let why = waits.borrow_and_update().clone();
-            self.enter_stage(Stage::Founds, Some(Err(why)));
+            let reason = waits.borrow_and_update().clone();
+            self.enter_stage(Stage::Founds, Some(Err(reason)));
         }
         std::future::pending().await
     }

@@ -91,7 +91,7 @@ fn format_datagram(state: &ServerState, has_started: bool) -> String {
     };
     match state.unready_reason() {
         // A line end would begin another assignment.
-        Some(why) => format!("{first}STATUS=not ready: {}\n", why.replace('\n', " ")),
+        Some(reason) => format!("{first}STATUS=not ready: {}\n", reason.replace('\n', " ")),
         None => format!("{first}STATUS=ready\n"),
     }
 }

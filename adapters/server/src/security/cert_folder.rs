@@ -62,14 +62,14 @@ impl CertificateFolder {
     /// Reads the files.
     pub(crate) fn open(
         path: &Path,
-        given: &OperatorCerts,
-        look_every: Duration,
+        operator_certs: &OperatorCerts,
+        poll_interval: Duration,
     ) -> Result<Self, CertFileError> {
         let mut folder = Self {
             path: path.to_owned(),
-            look_every,
+            look_every: poll_interval,
             reloads: RELOADS.subscribe(),
-            given: given.clone(),
+            given: operator_certs.clone(),
             used: BTreeMap::new(),
             complaint: String::new(),
             warned: Duration::ZERO,
@@ -103,11 +103,11 @@ impl CertificateFolder {
             tracing::info!(folder = %folder.path.display(), "the certificate in tls.crt is in use");
             Ok(())
         });
-        let believed = self
+        let trusted = self
             .reload_pair([AUTHORITIES, REVOKED], |folder, [authorities, revoked]| {
                 folder.given.trust_client_cas(authorities, revoked)
             });
-        served.and(believed)
+        served.and(trusted)
     }
 
     fn reload_pair(
@@ -196,11 +196,11 @@ impl CertificateFolder {
     }
 }
 
-pub(crate) fn register_expiry_metric(registry: &Registry, given: OperatorCerts) {
+pub(crate) fn register_expiry_metric(registry: &Registry, certs: OperatorCerts) {
     let help = "Unix time at which the certificate in tls.crt ends; 0 without one.";
     let end = IntGauge::new("tenure_certificate_end_seconds", help).expect(VALID);
     register_on_scrape(registry, vec![Box::new(end.clone())], move || {
-        end.set(as_gauge(given.expires_at().unwrap_or_default().as_secs()));
+        end.set(as_gauge(certs.expires_at().unwrap_or_default().as_secs()));
     });
 }
 
@@ -234,15 +234,15 @@ QDT0RkGfy1M71HzoAiA8mYQj0z2NkbL2rJhgbCC/ccjevOzthQ+3kSbQjsg15g==
     #[test]
     fn a_folder_may_be_empty_and_a_wrong_file_is_named() {
         let folder = tempfile::tempdir().expect("there is room");
-        let given = OperatorCerts::default();
+        let certs = OperatorCerts::default();
         let away = folder.path().join("away");
         assert!(matches!(
-            CertificateFolder::open(&away, &given, Duration::MAX),
+            CertificateFolder::open(&away, &certs, Duration::MAX),
             Err(CertFileError::Read { .. })
         ));
-        let mut read = CertificateFolder::open(folder.path(), &given, Duration::MAX)
+        let mut read = CertificateFolder::open(folder.path(), &certs, Duration::MAX)
             .expect("nothing is wrong");
-        assert_eq!(given.expires_at(), None);
+        assert_eq!(certs.expires_at(), None);
         std::fs::write(folder.path().join("tls.crt"), "nothing").expect("there is room");
         let error = read.reload().expect_err("it is no certificate").to_string();
         assert!(error.starts_with("tls.crt and tls.key in "), "{error}");
@@ -260,14 +260,14 @@ QDT0RkGfy1M71HzoAiA8mYQj0z2NkbL2rJhgbCC/ccjevOzthQ+3kSbQjsg15g==
     }
 
     /// Both ends of a connection to a server with these certificates.
-    async fn connect(given: &OperatorCerts) -> [Stream; 2] {
+    async fn connect(certs: &OperatorCerts) -> [Stream; 2] {
         let authorities =
             Authorities::from_secrets(&Secrets::new([7; 32])).expect("the key is good");
         let server =
             LocalCertificate::for_server(&authorities, Vec::new()).expect("the key is good");
         let any = ([127, 0, 0, 1], 0).into();
         let listener = Listener::bind(any).await.expect("a port is free");
-        let listener = listener.with_tls(Some(TlsAcceptor::new(&server, given, Port::Http)));
+        let listener = listener.with_tls(Some(TlsAcceptor::new(&server, certs, Port::Http)));
         let address = listener.local_addr().expect("it listens");
         let dialer = Dialer::with(
             Connector::new(authorities.signing_id(), None),
@@ -283,28 +283,28 @@ QDT0RkGfy1M71HzoAiA8mYQj0z2NkbL2rJhgbCC/ccjevOzthQ+3kSbQjsg15g==
     #[test]
     fn a_hundred_new_certificates_and_authorities_end_no_connection() {
         let folder = tempfile::tempdir().expect("there is room");
-        let given = OperatorCerts::default();
+        let certs = OperatorCerts::default();
         let mut read =
-            CertificateFolder::open(folder.path(), &given, Duration::MAX).expect("it is empty");
+            CertificateFolder::open(folder.path(), &certs, Duration::MAX).expect("it is empty");
         let write = |name: &str, text: &str| {
             std::fs::write(folder.path().join(name), text).expect("there is room");
         };
         block_on(async {
-            let [mut client, mut server] = connect(&given).await;
+            let [mut client, mut server] = connect(&certs).await;
             for year in 2100..2200 {
-                let (before, [certificate, key]) = (given.expires_at(), cert_and_key(year));
+                let (before, [certificate, key]) = (certs.expires_at(), cert_and_key(year));
                 write("tls.crt", &certificate);
                 write("client-ca.crt", &certificate);
                 assert!(read.reload().is_err(), "its key is to come");
-                assert_eq!(given.expires_at(), before);
+                assert_eq!(certs.expires_at(), before);
                 assert_eq!(read.used["client-ca.crt"][0], certificate.as_bytes());
                 write("tls.key", &key);
                 read.reload().expect("they match");
-                assert!(given.expires_at() > before, "the new one is served");
-                let mut said = BytesMut::from("still here");
-                client.write_all(&mut said).await.expect("it lasts");
-                let mut heard = BytesMut::new();
-                assert_ne!(server.read(&mut heard).await.expect("it lasts"), 0);
+                assert!(certs.expires_at() > before, "the new one is served");
+                let mut sent = BytesMut::from("still here");
+                client.write_all(&mut sent).await.expect("it lasts");
+                let mut received = BytesMut::new();
+                assert_ne!(server.read(&mut received).await.expect("it lasts"), 0);
             }
         })
         .expect("there is a runtime");
@@ -313,8 +313,8 @@ QDT0RkGfy1M71HzoAiA8mYQj0z2NkbL2rJhgbCC/ccjevOzthQ+3kSbQjsg15g==
     #[test]
     fn a_request_to_reload_does_not_wait_for_the_interval() {
         let folder = tempfile::tempdir().expect("there is room");
-        let given = OperatorCerts::default();
-        let read = CertificateFolder::open(folder.path(), &given, Duration::from_hours(24));
+        let certs = OperatorCerts::default();
+        let read = CertificateFolder::open(folder.path(), &certs, Duration::from_hours(24));
         let read = read.expect("it is empty");
         let [certificate, key] = cert_and_key(2100);
         std::fs::write(folder.path().join("tls.crt"), certificate).expect("there is room");
@@ -323,7 +323,7 @@ QDT0RkGfy1M71HzoAiA8mYQj0z2NkbL2rJhgbCC/ccjevOzthQ+3kSbQjsg15g==
             drop(spawn(read.watch_files()));
             super::reload_certificates();
             let served = async {
-                while given.expires_at().is_none() {
+                while certs.expires_at().is_none() {
                     tenure_rt::yield_now().await;
                 }
             };
@@ -335,9 +335,9 @@ QDT0RkGfy1M71HzoAiA8mYQj0z2NkbL2rJhgbCC/ccjevOzthQ+3kSbQjsg15g==
     #[test]
     fn a_certificate_that_ends_soon_is_logged_once_a_day() {
         let folder = tempfile::tempdir().expect("there is room");
-        let given = OperatorCerts::default();
+        let certs = OperatorCerts::default();
         let mut read =
-            CertificateFolder::open(folder.path(), &given, Duration::MAX).expect("it is empty");
+            CertificateFolder::open(folder.path(), &certs, Duration::MAX).expect("it is empty");
         read.warn_if_expiring();
         // The first of these certificates has ended, and the other one has not.
         for (year, is_logged) in [(2000, true), (2100, false)] {

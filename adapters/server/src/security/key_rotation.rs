@@ -51,14 +51,14 @@ impl KeyRotation {
         config: &PublishedConfig,
         sender: &NodeSender,
     ) -> (Self, SharedKeyring) {
-        let (told, keyrings) = watch::channel(security.keyring(secrets, false));
+        let (keyring, keyrings) = watch::channel(security.keyring(secrets, false));
         let rotation = Self {
             file: settings.token_key.path().to_owned(),
             secrets: secrets.clone(),
             security: security.clone(),
             config: config.clone(),
             sender: sender.clone(),
-            told,
+            told: keyring,
             look_every: settings.look_every,
             found: None,
             all_sign: false,
@@ -95,8 +95,8 @@ impl KeyRotation {
     }
 
     fn drops_a_key(&self, next: &Secrets) -> bool {
-        let is_kept = |one| next.per_key().any(|kept| kept == one);
-        !self.secrets.per_key().all(is_kept)
+        let is_retained = |one| next.per_key().any(|key| key == one);
+        !self.secrets.per_key().all(is_retained)
     }
 
     /// Uses other secrets, if they have a key in common with the current ones. Returns the problem.
@@ -181,7 +181,7 @@ impl KeyRotation {
         }
         if let Some(since) = self.all_sign_since {
             let older = self.sender.count_older_than(Some(since)).await?.older;
-            self.told.send_modify(|told| told.older = Some(older));
+            self.told.send_modify(|keyring| keyring.older = Some(older));
         }
         Ok(())
     }
@@ -192,7 +192,7 @@ impl KeyRotation {
 async fn fetch_peer_key_ids(config: &Config, dialer: &Dialer) -> Vec<(NodeId, Option<String>)> {
     let others = config.members().iter();
     let others = others.filter(|member| member.node != config.me());
-    let asked = others.map(|member| {
+    let tasks = others.map(|member| {
         let (dialer, http) = (dialer.clone(), member.http.clone());
         let id = spawn(async move {
             let address = resolve(&http).await.ok()?;
@@ -200,9 +200,9 @@ async fn fetch_peer_key_ids(config: &Config, dialer: &Dialer) -> Vec<(NodeId, Op
         });
         (member.node, id)
     });
-    let asked: Vec<_> = asked.collect();
-    let mut ids = Vec::with_capacity(asked.len());
-    for (node, id) in asked {
+    let tasks: Vec<_> = tasks.collect();
+    let mut ids = Vec::with_capacity(tasks.len());
+    for (node, id) in tasks {
         ids.push((node, id.await.ok().flatten()));
     }
     ids
@@ -219,8 +219,8 @@ fn has_common_key(theirs: &str, ours: &str) -> bool {
 /// server would refuse its connection. At least as many servers must differ from it as agree with
 /// it.
 pub(crate) async fn has_missed_steps(config: &Config, secrets: &Secrets, dialer: &Dialer) -> bool {
-    let asked = clock::timeout(START_TIMEOUT, fetch_peer_key_ids(config, dialer));
-    let theirs = asked.await.unwrap_or_default().into_iter();
+    let fetch = clock::timeout(START_TIMEOUT, fetch_peer_key_ids(config, dialer));
+    let theirs = fetch.await.unwrap_or_default().into_iter();
     is_outvoted(&token_key::key_id(secrets), theirs.filter_map(|(_, id)| id))
 }
 
@@ -251,8 +251,8 @@ fn is_earlier_step(now: &Secrets, next: &Secrets) -> bool {
 /// Whether this server has applied all commands that were decided before this call. They include all
 /// grants and sessions for which any server has computed a token.
 async fn is_up_to_date(sender: &NodeSender) -> Result<bool, Stopped> {
-    let (tell, told) = oneshot::channel();
-    let conn = sender.open(Box::new(ReplySink(Some(tell)))).await?;
+    let (reply_tx, reply_rx) = oneshot::channel();
+    let conn = sender.open(Box::new(ReplySink(Some(reply_tx)))).await?;
     let request = Request {
         zone: ZoneId::default(),
         principal: Principal::Itself,
@@ -265,7 +265,7 @@ async fn is_up_to_date(sender: &NodeSender) -> Result<bool, Stopped> {
         ask: Query::Config.ask(false),
     };
     conn.submit(1, request).await;
-    let reply = told.await.map_err(|_| Stopped);
+    let reply = reply_rx.await.map_err(|_| Stopped);
     conn.close().await;
     Ok(!matches!(reply?, Reply::Failed(_)))
 }
@@ -275,9 +275,9 @@ struct ReplySink(Option<oneshot::Sender<Reply>>);
 
 impl Replies for ReplySink {
     fn deliver(&mut self, _: u64, reply: Reply) {
-        if let Some(tell) = self.0.take() {
+        if let Some(sender) = self.0.take() {
             // The caller may be gone.
-            drop(tell.send(reply));
+            drop(sender.send(reply));
         }
     }
 }

@@ -120,9 +120,9 @@ fn what_makes_no_sense_is_named() {
         ("\"shop\"", "\"shop \"", "ends with a space"),
         ("token_key = \"token.key\"", "", "need one `token_key` file"),
     ];
-    for (from, to, wanted) in cases {
+    for (from, to, expected) in cases {
         let message = error(&THREE.replace(from, to));
-        assert!(message.contains(wanted), "{message}");
+        assert!(message.contains(expected), "{message}");
     }
 }
 
@@ -134,14 +134,14 @@ fn what_was_meant_is_said() {
         ("id = 2", "id\u{a0}= 2", "a special space character"),
         ("id = 2", "id = \"2\"", "a number, without quotes"),
     ];
-    for (from, to, wanted) in cases {
+    for (from, to, expected) in cases {
         let message = error(&THREE.replace(from, to));
-        assert!(message.contains(wanted), "{message}");
+        assert!(message.contains(expected), "{message}");
     }
     let (above, members) = THREE.split_once("[members]").expect("it has members");
     let message = error(&format!("[members]{members}{above}"));
-    let wanted = "`cluster` is under `[members]`: move it above that line";
-    assert!(message.contains(wanted), "{message}");
+    let expected = "`cluster` is under `[members]`: move it above that line";
+    assert!(message.contains(expected), "{message}");
     let folder = tempfile::tempdir().expect("there is room");
     let file = folder.path().join("t.toml");
     let utf16 = THREE.encode_utf16().flat_map(u16::to_le_bytes);
@@ -269,9 +269,9 @@ fn a_joining_server_is_told_which_settings_are_missing_or_too_many() {
         ("token_key", "id = 4\ntoken_key", "are only for `[members]`"),
         ("[listen]", "[members]\n[listen]", "creates a cluster"),
     ];
-    for (from, to, wanted) in cases {
+    for (from, to, expected) in cases {
         let message = error(&NEWCOMER.replace(from, to));
-        assert!(message.contains(wanted), "{message}");
+        assert!(message.contains(expected), "{message}");
     }
     assert!(error("data = \"d\"\n").contains("`[listen]` is missing"));
     assert!(error(&THREE.replace("id = 2\n", "")).contains("`id` is missing"));

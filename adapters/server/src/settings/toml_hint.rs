@@ -10,8 +10,8 @@ pub(super) fn suggest_correction(message: &str, text: &str, at: usize) -> Option
         return Some("the quotes are curly: use straight ones, \"…\"".to_owned());
     }
     if line.contains(is_odd_space) {
-        let what = "the line has a special space character, such as U+00A0: use a plain space";
-        return Some(what.to_owned());
+        let hint = "the line has a special space character, such as U+00A0: use a plain space";
+        return Some(hint.to_owned());
     }
     if message.starts_with("invalid type: string") && message.contains("expected u64") {
         return Some("use a number, without quotes".to_owned());

@@ -32,7 +32,7 @@ impl Webhook {
         ca_file: Option<PathBuf>,
         every: Option<Duration>,
     ) -> Result<Self, String> {
-        let url = Url::parse(url).map_err(|why| format!("the URL is invalid: {why}"))?;
+        let url = Url::parse(url).map_err(|reason| format!("the URL is invalid: {reason}"))?;
         if ca_file.is_some() && !url.has_tls {
             return Err("a CA file needs a URL with https://".to_owned());
         }
@@ -148,7 +148,7 @@ impl WebhookFile {
                 self.every.as_deref().map(parse_interval).transpose()?,
             )
         };
-        webhook().map_err(|why| format!("notify: {why}"))
+        webhook().map_err(|reason| format!("notify: {reason}"))
     }
 }
 

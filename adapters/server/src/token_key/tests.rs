@@ -217,9 +217,9 @@ fn a_rotation_keeps_the_access_control_list() {
     }
     setxattr(&path, ACL, &list, XattrFlags::empty()).expect("the file system knows such lists");
     RotationStep::Add.apply(&path).expect("there is one key");
-    let mut kept = [0_u8; 64];
-    let bytes = getxattr(&path, ACL, &mut kept).expect("there is a list");
-    assert_eq!(kept[..bytes], list[..]);
+    let mut stored = [0_u8; 64];
+    let bytes = getxattr(&path, ACL, &mut stored).expect("there is a list");
+    assert_eq!(stored[..bytes], list[..]);
 }
 
 #[test]

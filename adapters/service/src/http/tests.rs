@@ -50,17 +50,17 @@ async fn answer(mut caller: Stream, does: MockBehavior) {
     }
 }
 
-async fn send_request(servers: Vec<String>, patience: Duration) -> Result<Value, Error> {
+async fn send_request(servers: Vec<String>, timeout: Duration) -> Result<Value, Error> {
     let service = Http::new(servers).expect("there are servers");
-    let mut ask = build_request("POST", "/v1/locks/a", &[]);
-    ask.key = Some("k");
-    service.send_with_failover(ask, patience).await
+    let mut request = build_request("POST", "/v1/locks/a", &[]);
+    request.key = Some("k");
+    service.send_with_failover(request, timeout).await
 }
 
 fn outcome(does: &'static [MockBehavior]) -> Outcome {
-    let patience = Duration::from_millis(300);
-    let asked = block_on(async { send_request(vec![server(does).await], patience).await });
-    match asked.expect("the runtime starts") {
+    let timeout = Duration::from_millis(300);
+    let result = block_on(async { send_request(vec![server(does).await], timeout).await });
+    match result.expect("the runtime starts") {
         Err(Error::Unavailable { outcome, .. }) => outcome,
         other => panic!("{other:?}"),
     }
@@ -86,27 +86,27 @@ fn what_may_have_been_done_stays_so() {
 
 #[test]
 fn a_server_that_hangs_is_left_for_another_one() {
-    let asked = block_on(async {
+    let result = block_on(async {
         let servers = vec![
             server(&[MockBehavior::Hangs]).await,
             server(&[MockBehavior::Says(200, "{}")]).await,
         ];
         send_request(servers, TIMEOUT).await
     });
-    assert!(asked.expect("the runtime starts").is_ok());
+    assert!(result.expect("the runtime starts").is_ok());
 }
 
 /// Such a server has a quorum, but too few members for new locks. It goes on with waiting claims.
 #[test]
 fn a_claim_stays_where_it_waits_while_nothing_new_is_taken() {
     const NOT_READY: MockBehavior = MockBehavior::Says(503, r#"{"code":"not-ready"}"#);
-    let asked = block_on(async {
+    let result = block_on(async {
         let servers = vec![
             server(&[MockBehavior::Hangs, NOT_READY]).await,
             server(&[MockBehavior::Says(200, "{}")]).await,
         ];
         send_request(servers, READY_CHECK_AFTER * 3 / 2).await
     });
-    let asked = asked.expect("the runtime starts");
-    assert!(matches!(asked, Err(Error::Unavailable { .. })), "{asked:?}");
+    let result = result.expect("the runtime starts");
+    assert!(matches!(result, Err(Error::Unavailable { .. })), "{result:?}");
 }

@@ -132,8 +132,8 @@ impl InProcessState {
                 }
                 Event::Ended { ticket, answer } => {
                     let caller = self.waiting.remove(&ticket);
-                    let unheard = caller.and_then(|caller| caller.send(answer).err());
-                    let Some(Answer::Granted(grant)) = unheard else {
+                    let undelivered = caller.and_then(|caller| caller.send(answer).err());
+                    let Some(Answer::Granted(grant)) = undelivered else {
                         continue;
                     };
                     release_operation(&grant)

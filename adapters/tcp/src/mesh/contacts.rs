@@ -26,12 +26,12 @@ impl Contacts {
     /// are received.
     pub(super) fn add_discovered(&mut self, node: NodeId, address: &str) -> bool {
         let known = self.0.get(&node);
-        let has_room = known.is_some() || self.0.len() < 2 * MEMBERS_MAX;
+        let has_capacity = known.is_some() || self.0.len() < 2 * MEMBERS_MAX;
         let is_news = known.is_none_or(|known| !known.iter().any(|known| known == address));
-        if has_room && is_news {
+        if has_capacity && is_news {
             self.add(node, address.to_owned());
         }
-        has_room && is_news
+        has_capacity && is_news
     }
 
     /// The members to which this server wants a connection. These are those of the configuration,
@@ -111,10 +111,10 @@ mod tests {
         for node in [2, 4, 9] {
             contacts.add(NodeId::new(node), format!("hint-{node}"));
         }
-        let wanted = |me| contacts.peers_to_connect(&config(me));
+        let peers_of = |me| contacts.peers_to_connect(&config(me));
         let nodes = |all: &[u64]| -> Vec<NodeId> { all.iter().copied().map(NodeId::new).collect() };
-        assert_eq!(wanted(3), nodes(&[1, 4, 9]), "2 is no member any more");
-        assert_eq!(wanted(9), nodes(&[1, 3, 4]), "4 may have come since");
+        assert_eq!(peers_of(3), nodes(&[1, 4, 9]), "2 is no member any more");
+        assert_eq!(peers_of(9), nodes(&[1, 3, 4]), "4 may have come since");
         assert_eq!(addresses_tried(&contacts, 7, 2), [None, None, None]);
         assert_eq!(
             addresses_tried(&contacts, 7, 4)[1].as_deref(),

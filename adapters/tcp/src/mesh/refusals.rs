@@ -37,14 +37,14 @@ impl HelloRefusalLog {
 
     /// Whether this has not been logged yet.
     fn is_unlogged(&mut self, peer: NodeId, refusal: Option<HelloRefusal>) -> bool {
-        let said = (peer, refusal);
-        if self.logged.contains(&said) {
+        let entry = (peer, refusal);
+        if self.logged.contains(&entry) {
             return false;
         }
         if self.logged.len() >= LOGGED_MAX {
             self.logged.clear();
         }
-        self.logged.push(said);
+        self.logged.push(entry);
         true
     }
 
@@ -78,16 +78,16 @@ impl HelloRefusalLog {
             | HelloRefusal::Stands { .. } => true,
         };
         let votes = |node| voters.role(node).is_some();
-        let counts = |(node, why): &(&NodeId, &HelloRefusal)| votes(**node) && is_final(why);
+        let counts = |(node, cause): &(&NodeId, &HelloRefusal)| votes(**node) && is_final(cause);
         let refusing: Vec<_> = self.unwelcome_at.iter().filter(counts).collect();
         if voters.seats().len() - refusing.len() >= voters.quorum() {
             return None;
         }
         let is_removed =
-            |(_, why): &&(_, &HelloRefusal)| matches!(why, HelloRefusal::Removed { .. });
+            |(_, cause): &&(_, &HelloRefusal)| matches!(cause, HelloRefusal::Removed { .. });
         let removed = refusing.iter().find(is_removed);
-        let (_, why) = removed.or_else(|| refusing.last())?;
-        let reason = format!("{} members refuse server {me}: {why}", refusing.len());
+        let (_, cause) = removed.or_else(|| refusing.last())?;
+        let reason = format!("{} members refuse server {me}: {cause}", refusing.len());
         Some(match removed {
             Some(_) => HostError::Removed(reason),
             None => HostError::Failed(reason),
@@ -176,8 +176,8 @@ impl MeshState {
             refusals.unwelcome_at.insert(at, refusal);
             refusals.fatal_error(&config)
         };
-        if let Some(why) = verdict {
-            self.sender.fail(why).await;
+        if let Some(error) = verdict {
+            self.sender.fail(error).await;
         }
     }
 }

@@ -28,9 +28,9 @@ struct FoundingServer {
 
 impl FoundingServer {
     async fn wait_for_report(&mut self, messages: &str) {
-        let says = self.waits.wait_for(|text| text.contains(messages));
-        let said = clock::timeout(TIMEOUT, says).await.map(|said| said.is_ok());
-        assert_eq!(said, Some(true), "{messages:?}: {:?}", *self.waits.borrow());
+        let report = self.waits.wait_for(|text| text.contains(messages));
+        let found = clock::timeout(TIMEOUT, report).await.map(|found| found.is_ok());
+        assert_eq!(found, Some(true), "{messages:?}: {:?}", *self.waits.borrow());
     }
 
     async fn end(self) -> Result<Founders, BootstrapError> {
@@ -50,13 +50,13 @@ async fn start_founding() -> (FoundingServer, Listener) {
     let members = [(ONE, one), (TWO, two)].map(member).to_vec();
     let config = Config::new(CLUSTER, ONE, members).expect("it is right");
     let bootstrap = Bootstrap::begin(config, None, Incarnation::new(10)).expect("it kept nothing");
-    let (says, waits) = watch::channel(String::new());
+    let (reports, waits) = watch::channel(String::new());
     let end = spawn(async move {
         bootstrap_cluster(
             (&own, Dialer::PLAIN),
             bootstrap,
             |_: &BootstrapRecord| Ok(()),
-            &says,
+            &reports,
         )
         .await
     });
@@ -68,13 +68,13 @@ async fn answer(listener: &Listener, answer: impl Fn(&BootstrapMessage) -> Frame
     let (incoming, _) = listener.accept().await;
     let mut stream = incoming.handshake().await.expect("there is nothing to do");
     let mut input = BytesMut::new();
-    let heard = peer_link::receive_first_frame(&mut stream, &mut input).await;
-    let FirstFrame::Bootstrap(request) = heard.expect("it asks") else {
+    let received = peer_link::receive_first_frame(&mut stream, &mut input).await;
+    let FirstFrame::Bootstrap(request) = received.expect("it asks") else {
         panic!("it has no cluster yet");
     };
     let header = peer::bootstrap_header(&request);
-    let said = peer_link::send_handshake_frame(&mut stream, &header, &answer(&request)).await;
-    said.expect("it hears the answer");
+    let sent = peer_link::send_handshake_frame(&mut stream, &header, &answer(&request)).await;
+    sent.expect("it hears the answer");
 }
 
 /// The answer of server 2, which agrees to every question.

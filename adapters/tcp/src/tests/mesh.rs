@@ -28,10 +28,10 @@ struct Echo(Arc<Mutex<Vec<String>>>, Arc<Mutex<Vec<Config>>>);
 
 impl NodeInterface for Echo {
     fn step(&mut self, _: HostTime, input: Input, out: &mut Vec<Output>) {
-        let mut heard = self.0.lock().expect("no test panics in it");
+        let mut events = self.0.lock().expect("no test panics in it");
         match input {
             Input::Link { peer, up } => {
-                heard.push(format!("{peer} {}", if up { "up" } else { "down" }));
+                events.push(format!("{peer} {}", if up { "up" } else { "down" }));
                 if up {
                     out.push(Output::Send {
                         to: peer,
@@ -44,7 +44,7 @@ impl NodeInterface for Echo {
                 message: Message::CatchUp { from: slot },
                 ..
             } => {
-                heard.push(format!("{from} said {slot}"));
+                events.push(format!("{from} said {slot}"));
                 if slot.get() < 5 {
                     out.push(Output::Send {
                         to: from,
@@ -54,8 +54,8 @@ impl NodeInterface for Echo {
             }
             _ => {}
         }
-        let mut told = self.1.lock().expect("no test panics in it");
-        out.extend(told.drain(..).map(|config| Output::Configured {
+        let mut configs = self.1.lock().expect("no test panics in it");
+        out.extend(configs.drain(..).map(|config| Output::Configured {
             config: Box::new(config),
         }));
     }
@@ -74,14 +74,14 @@ struct Server {
 }
 
 impl Server {
-    async fn wait_for(&self, what: &str, count: usize) {
+    async fn wait_for(&self, expected: &str, count: usize) {
         let seen = clock::timeout(Duration::from_secs(20), async {
-            while self.count(what) < count {
+            while self.count(expected) < count {
                 clock::sleep(Duration::from_millis(1)).await;
             }
         });
-        let heard = || self.heard.lock().expect("no test panics in it").clone();
-        assert!(seen.await.is_some(), "no {count} x {what}: {:?}", heard());
+        let events = || self.heard.lock().expect("no test panics in it").clone();
+        assert!(seen.await.is_some(), "no {count} x {expected}: {:?}", events());
     }
 
     /// Lets the node announce another configuration.
@@ -92,9 +92,9 @@ impl Server {
         linked.expect("it runs");
     }
 
-    fn count(&self, what: &str) -> usize {
-        let heard = self.heard.lock().expect("no test panics in it");
-        heard.iter().filter(|line| *line == what).count()
+    fn count(&self, expected: &str) -> usize {
+        let events = self.heard.lock().expect("no test panics in it");
+        events.iter().filter(|line| *line == expected).count()
     }
 }
 
@@ -128,18 +128,18 @@ fn start_with_dialer(
     let contacts = Contacts::default();
     let at = (contacts, dialer);
     let mesh = Mesh::start(at, published, handshake, store, listener, sender.clone());
-    let heard = Arc::<Mutex<Vec<String>>>::default();
+    let events = Arc::<Mutex<Vec<String>>>::default();
     let options = HostOptions {
         me: config.me(),
         sync: SyncMode::Inline,
         metrics: Metrics::default(),
     };
-    let told = Arc::<Mutex<Vec<Config>>>::default();
-    let echo = Echo(Arc::clone(&heard), Arc::clone(&told));
+    let next_configs = Arc::<Mutex<Vec<Config>>>::default();
+    let echo = Echo(Arc::clone(&events), Arc::clone(&next_configs));
     let host = Host::new(echo, NoLog, mesh, inbox, options).with_publisher(publisher);
     Server {
-        heard,
-        told,
+        heard: events,
+        told: next_configs,
         sender,
         end: spawn(host.run()),
     }
@@ -301,8 +301,8 @@ fn a_foreign_server_is_told_why_it_is_refused() {
         let handshake = PeerHandshake::new(config, Incarnation::new(5), Boot::new(1));
         let hello = FrameBody::Hello(handshake.hello(NodeId::new(1)));
         let message = peer::encode(&handshake.header(), &hello).to_bytes();
-        let mut heard = exchange(&addresses[0], &message).await;
-        let frame = peer::decode(&mut heard).expect("it is a frame");
+        let mut received = exchange(&addresses[0], &message).await;
+        let frame = peer::decode(&mut received).expect("it is a frame");
         let refused = FrameBody::Refused(HelloRefusal::Cluster {
             expected: ClusterId([1; 16]),
             found: ClusterId([7; 16]),
@@ -476,9 +476,9 @@ fn store_on(page: Arc<Mutex<StoredPeers>>) -> StorePeers {
     Box::new(move |incarnations| {
         let mut page = page.lock().expect("no test panics in it");
         page.asked += 1;
-        let room = page.kept.as_mut();
-        let room = room.ok_or_else(|| io::Error::other("the disk is full"))?;
-        room.clone_from(incarnations);
+        let stored = page.kept.as_mut();
+        let stored = stored.ok_or_else(|| io::Error::other("the disk is full"))?;
+        stored.clone_from(incarnations);
         Ok(())
     })
 }
@@ -490,17 +490,17 @@ fn no_peer_is_let_in_that_is_not_remembered_first() {
         let (listener_2, address_2) = listen().await;
         let all = config(1, 1, &[address_1, address_2]);
         let page = Arc::<Mutex<StoredPeers>>::default();
-        let look = || page.lock().expect("no test panics in it");
+        let peers = || page.lock().expect("no test panics in it");
         let one = start_with(&all, listener_1, 101, store_on(Arc::clone(&page)));
         let two = start(&changed(&all, 2, &[]), listener_2, 102);
-        while look().asked < 3 {
+        while peers().asked < 3 {
             clock::sleep(Duration::from_millis(1)).await;
         }
         assert_eq!((one.count("2 up"), two.count("1 up")), (0, 0));
-        look().kept = Some(BTreeMap::new());
+        peers().kept = Some(BTreeMap::new());
         one.wait_for("2 said 5", 1).await;
         let expected = BTreeMap::from([(NodeId::new(2), Incarnation::new(102))]);
-        assert_eq!(look().kept, Some(expected));
+        assert_eq!(peers().kept, Some(expected));
     });
 }
 
@@ -544,8 +544,8 @@ fn a_full_disk_keeps_out_no_peer_that_is_known() {
         let arrives = observer(3, &addresses[2]);
         let seen_by = |me| changed(&old, me, std::slice::from_ref(&arrives));
         let page = Arc::<Mutex<StoredPeers>>::default();
-        let look = || page.lock().expect("no test panics in it");
-        look().kept = Some(BTreeMap::new());
+        let peers = || page.lock().expect("no test panics in it");
+        peers().kept = Some(BTreeMap::new());
         let one = start_with(&seen_by(1), next(), 101, store_on(Arc::clone(&page)));
         let two = start(&seen_by(2), next(), 102);
         let three = start(&seen_by(3), next(), 103);
@@ -557,11 +557,11 @@ fn a_full_disk_keeps_out_no_peer_that_is_known() {
         one.set_config(changed(&old, 1, &[arrives.clone(), leaves]))
             .await;
         one.wait_for("3 down", 1).await;
-        look().kept = None;
-        let asked = look().asked;
+        peers().kept = None;
+        let attempts = peers().asked;
         let again = start(&seen_by(2), next(), 102);
         one.wait_for("2 up", 2).await;
-        assert_eq!(look().asked, asked, "there is nothing new of it");
+        assert_eq!(peers().asked, attempts, "there is nothing new of it");
         drop((two, three, again));
     });
 }

@@ -94,8 +94,8 @@ async fn start() -> Server {
     serve(listen().await, Duration::from_secs(10)).await
 }
 
-/// A server whose clients must authenticate within `patience`.
-async fn serve((listener, address): (Listener, String), patience: Duration) -> Server {
+/// A server whose clients must authenticate within `timeout`.
+async fn serve((listener, address): (Listener, String), timeout: Duration) -> Server {
     let me = NodeId::new(1);
     let member = Member {
         node: me,
@@ -123,7 +123,7 @@ async fn serve((listener, address): (Listener, String), patience: Duration) -> S
         listener,
         config_channel(config).1,
         (sender, ConnectionLimit::for_one_protocol(8)),
-        patience,
+        timeout,
     )));
     Server { address, node }
 }
@@ -155,12 +155,12 @@ impl Connection {
         this
     }
 
-    async fn send(&mut self, asks: &[(u128, ClientRequest)]) {
+    async fn send(&mut self, requests: &[(u128, ClientRequest)]) {
         let mut out = BytesMut::new();
-        for (id, ask) in asks {
+        for (id, request) in requests {
             let id = RequestId::new(*id);
             self.caller
-                .write_request(id, &RetryIdentity::None, ask, &mut out);
+                .write_request(id, &RetryIdentity::None, request, &mut out);
         }
         self.stream.write_all(&mut out).await.expect("it reads");
     }
@@ -183,21 +183,21 @@ impl Connection {
     }
 
     async fn receive(&mut self) -> Response {
-        let heard = async {
+        let received = async {
             loop {
-                let heard = self
+                let received = self
                     .caller
                     .read_response(&mut self.input)
                     .expect("it is an answer");
-                if let Some(heard) = heard {
-                    return heard;
+                if let Some(received) = received {
+                    return received;
                 }
                 let read = self.stream.read(&mut self.input).await;
                 assert!(read.expect("the connection stands") > 0, "it is closed");
             }
         };
         let limit = Duration::from_secs(20);
-        clock::timeout(limit, heard).await.expect("it answers")
+        clock::timeout(limit, received).await.expect("it answers")
     }
 }
 
@@ -212,15 +212,15 @@ fn requests_are_answered_each_under_its_own_name() {
     test(async {
         let server = start().await;
         let mut connection = Connection::new(&server).await;
-        let asks: Vec<(u128, ClientRequest)> =
+        let requests: Vec<(u128, ClientRequest)> =
             (1..=500).map(|id| (id, ClientRequest::Servers)).collect();
-        connection.send(&asks).await;
-        for (id, _) in asks {
-            let heard = connection.receive().await;
-            assert_eq!(heard.id, RequestId::new(id));
+        connection.send(&requests).await;
+        for (id, _) in requests {
+            let received = connection.receive().await;
+            assert_eq!(received.id, RequestId::new(id));
             assert!(
-                matches!(heard.message, ServerMessage::Servers { .. }),
-                "{heard:?}"
+                matches!(received.message, ServerMessage::Servers { .. }),
+                "{received:?}"
             );
         }
     });
@@ -263,14 +263,14 @@ fn a_declared_length_of_4_gib_is_answered_and_closed() {
         // A string with a length of four bytes.
         let mut bytes = opcodes::KEY_VALUES.to_be_bytes().to_vec();
         bytes.extend([0xff; 4]);
-        let mut heard = exchange(&server.address, &bytes).await;
+        let mut received = exchange(&server.address, &bytes).await;
         let mut caller = ClientConnection::default();
-        let hello = caller.read_response(&mut heard).expect("it is an answer");
+        let hello = caller.read_response(&mut received).expect("it is an answer");
         assert!(matches!(
             hello.expect("it came").message,
             ServerMessage::Hello { .. }
         ));
-        let message = caller.read_response(&mut heard).expect("it is an answer");
+        let message = caller.read_response(&mut received).expect("it is an answer");
         let ServerMessage::Rejected(rejection) = message.expect("it came").message else {
             panic!("it took a string of 4 GiB");
         };
@@ -289,16 +289,16 @@ fn authority(byte: u8) -> Authorities {
 async fn secure(
     ours: &Authorities,
     company: &Authorities,
-    patience: Duration,
+    timeout: Duration,
 ) -> (Server, OperatorCerts) {
-    let given = OperatorCerts::default();
-    let believed = given.trust_client_cas(company.pem().as_bytes(), b"");
-    believed.expect("it is an authority");
+    let certs = OperatorCerts::default();
+    let trusted = certs.trust_client_cas(company.pem().as_bytes(), b"");
+    trusted.expect("it is an authority");
     let me = LocalCertificate::for_server(ours, Vec::new()).expect("the key is good");
     let (listener, address) = listen().await;
-    let tls = TlsAcceptor::new(&me, &given, Port::Clients);
+    let tls = TlsAcceptor::new(&me, &certs, Port::Clients);
     let listener = listener.with_tls(Some(tls));
-    (serve((listener, address), patience).await, given)
+    (serve((listener, address), timeout).await, certs)
 }
 
 /// Connects to a server of `ours` with a certificate of `owner`, or without one.
@@ -341,7 +341,7 @@ fn a_client_that_does_not_authenticate_loses_its_connection_slot() {
 fn a_connection_ends_at_once_with_the_certificate_of_its_client() {
     test(async {
         let (ours, company) = (authority(1), authority(2));
-        let (server, given) = secure(&ours, &company, Duration::from_secs(3600)).await;
+        let (server, certs) = secure(&ours, &company, Duration::from_secs(3600)).await;
         let mut operator = connect(&server, &ours, Some(&ours)).await;
         let mut owner = connect(&server, &ours, Some(&company)).await;
         for known in [&mut operator, &mut owner] {
@@ -351,7 +351,7 @@ fn a_connection_ends_at_once_with_the_certificate_of_its_client() {
                 ServerMessage::Servers { .. }
             ));
         }
-        given.trust_client_cas(b"", b"").expect("it is nothing");
+        certs.trust_client_cas(b"", b"").expect("it is nothing");
         owner.wait_for_close().await;
         operator.send(&[(2, ClientRequest::Servers)]).await;
         assert!(matches!(
@@ -368,10 +368,10 @@ fn a_client_with_a_full_socket_lets_the_node_run() {
         let mut client = Connection::new(&server).await;
         let key = Key::from_text(&format!("{{a=\"{}\"}}", "x".repeat(4_000))).expect("it is a key");
         let inspect = |id| (id, ClientRequest::Read(Query::Inspect { key: key.clone() }));
-        let asks = (1..=200)
+        let batch = (1..=200)
             .map(inspect)
             .chain([(201, ClientRequest::Servers)]);
-        client.send(&asks.collect::<Vec<_>>()).await;
+        client.send(&batch.collect::<Vec<_>>()).await;
         assert_eq!(client.receive().await.id, RequestId::new(201));
         let rounds = tenure_rt::lock(&server.node.rounds);
         assert_eq!(rounds.iter().sum::<usize>(), 200);

@@ -73,7 +73,7 @@ impl fmt::Display for SignedAction<'_> {
             Self::Transfer(to) => write!(f, "transfer {to}"),
             Self::Done => f.write_str("done"),
             Self::Fail => f.write_str("fail"),
-            Self::Write(what) => write!(f, "write {what}"),
+            Self::Write(content) => write!(f, "write {content}"),
         }
     }
 }

@@ -124,10 +124,10 @@ fn parse_scaled(number: &str, scale: u64) -> Result<u64, DurationError> {
     }
     let whole: u64 = whole.parse().map_err(|_| DurationError::TooLong)?;
     let mut part_ms = 0;
-    let mut place = scale;
+    let mut weight = scale;
     for digit in part.chars().filter_map(|digit| digit.to_digit(10)) {
-        place /= 10;
-        part_ms += place * u64::from(digit);
+        weight /= 10;
+        part_ms += weight * u64::from(digit);
     }
     let whole_ms = whole.checked_mul(scale).ok_or(DurationError::TooLong)?;
     whole_ms.checked_add(part_ms).ok_or(DurationError::TooLong)

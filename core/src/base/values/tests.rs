@@ -51,8 +51,8 @@ fn an_address_is_a_host_and_a_port() {
         ("..:7600", AddressError::Host),
         ("*:7600", AddressError::Host),
     ];
-    for (text, why) in bad {
-        assert_eq!(Address::parse(text), Err(why), "{text}");
+    for (text, reason) in bad {
+        assert_eq!(Address::parse(text), Err(reason), "{text}");
     }
 }
 
@@ -210,7 +210,7 @@ fn a_path_is_no_shell_command() {
     }
     let folder = format!("/var/{}/data", "ab".repeat(32));
     assert_eq!(check_path(&folder), Ok(()));
-    for (bad, why) in [
+    for (bad, reason) in [
         ("", PathError::Empty),
         (" ", PathError::Empty),
         ("data ", PathError::Around),
@@ -222,7 +222,7 @@ fn a_path_is_no_shell_command() {
         ("/mnt/${DATA}", PathError::Variable),
         ("/mnt/$(hostname)", PathError::Variable),
     ] {
-        assert_eq!(check_path(bad), Err(why), "{bad}");
+        assert_eq!(check_path(bad), Err(reason), "{bad}");
     }
     assert_eq!(check_path(&"0f".repeat(32)), Err(PathError::Secret));
 }

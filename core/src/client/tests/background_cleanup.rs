@@ -94,13 +94,13 @@ fn a_session_that_was_closed_while_no_server_was_there_is_closed_later() {
     world.advance(40_000);
     make_reachable(&mut world);
     world.answer(&Reply::Resumed);
-    let asked: Vec<ClientRequest> = world
+    let requests: Vec<ClientRequest> = world
         .asked
         .iter()
-        .map(|asked| asked.request.ask.clone())
+        .map(|requests| requests.request.ask.clone())
         .collect();
     assert_eq!(
-        asked,
+        requests,
         [ClientRequest::CloseSession { session: SESSION }],
         "nothing keeps it alive"
     );
@@ -109,13 +109,13 @@ fn a_session_that_was_closed_while_no_server_was_there_is_closed_later() {
     world.call(acquire(Lifetime::Session, 0));
     assert_eq!(world.asked.len(), 1);
     world.answer(&decided(Answer::SessionClosed { session }, None));
-    let asked = world.answer(&opened()).ask;
-    assert!(matches!(asked, ClientRequest::OpenSession { .. }));
+    let requests = world.answer(&opened()).ask;
+    assert!(matches!(requests, ClientRequest::OpenSession { .. }));
     assert!(is_claim(&world.asked[0].request.ask));
     world.advance(3_400);
-    let is_kept = |ask: &ClientRequest| matches!(ask, ClientRequest::KeepAlive { .. });
+    let is_keep_alive = |request: &ClientRequest| matches!(request, ClientRequest::KeepAlive { .. });
     assert_eq!(
-        world.open_requests(is_kept).len(),
+        world.open_requests(is_keep_alive).len(),
         1,
         "the new one is kept alive"
     );
@@ -159,12 +159,12 @@ fn after_an_outage_a_claim_that_was_given_up_is_settled_before_the_next_one() {
         let number = claims[0].number;
         world.reply(number, &granted_in_session(life));
         world.asked.remove(0); // the claim itself
-        for what in ["at once", "also on the next connection"] {
-            let asked = world.asked.iter().map(|one| &one.request.ask);
-            let asked: Vec<&ClientRequest> = asked.collect();
-            let release = asked.iter().position(|ask| is_release(ask));
-            let claim = asked.iter().position(|ask| is_claim_for(ask, &path()));
-            assert!(release.is_some() && claim > release, "{what}: {asked:?}");
+        for case in ["at once", "also on the next connection"] {
+            let requests = world.asked.iter().map(|one| &one.request.ask);
+            let requests: Vec<&ClientRequest> = requests.collect();
+            let release = requests.iter().position(|request| is_release(request));
+            let claim = requests.iter().position(|request| is_claim_for(request, &path()));
+            assert!(release.is_some() && claim > release, "{case}: {requests:?}");
             world.fail_over();
             world.answer_keep_alives();
         }
@@ -173,8 +173,8 @@ fn after_an_outage_a_claim_that_was_given_up_is_settled_before_the_next_one() {
     }
 }
 
-fn is_claim_for(ask: &ClientRequest, key: &Key) -> bool {
-    matches!(ask, ClientRequest::Acquire(acquire) if acquire.parts.of(key).is_some())
+fn is_claim_for(request: &ClientRequest, key: &Key) -> bool {
+    matches!(request, ClientRequest::Acquire(acquire) if acquire.parts.of(key).is_some())
 }
 
 fn seq_of(client: &command::RetryIdentity) -> u64 {
@@ -242,13 +242,13 @@ fn as_many_waits_as_a_session_can_have_are_all_ended() {
     }
     let mut ended = 0;
     while !world.asked.is_empty() {
-        let asked = world.asked.remove(0);
-        let ClientRequest::Cancel { ticket } = asked.request.ask else {
-            panic!("{asked:?}")
+        let incoming = world.asked.remove(0);
+        let ClientRequest::Cancel { ticket } = incoming.request.ask else {
+            panic!("{incoming:?}")
         };
         let of = usize::try_from(ticket.get()).unwrap();
         world.reply(claims[of - 1].number, &refused(Refusal::Cancelled));
-        world.reply(asked.number, &decided(Answer::Cancelled { ticket }, None));
+        world.reply(incoming.number, &decided(Answer::Cancelled { ticket }, None));
         ended += 1;
     }
     assert_eq!(ended, claims.len());
@@ -272,9 +272,9 @@ fn a_conversion_that_was_given_up_is_known_in_the_end() {
         fence: Fence::new(18),
         ..grant(Lifetime::Static)
     };
-    let asked = world.answer(&decided(Answer::Granted(became), Some(TOKEN)));
-    assert!(matches!(asked.ask, ClientRequest::Convert(_)));
-    let fences = world.asked.iter().map(|asked| match &asked.request.ask {
+    let request = world.answer(&decided(Answer::Granted(became), Some(TOKEN)));
+    assert!(matches!(request.ask, ClientRequest::Convert(_)));
+    let fences = world.asked.iter().map(|request| match &request.request.ask {
         ClientRequest::Release { proof, .. } => proof.fence.get(),
         other => panic!("{other:?}"),
     });
@@ -303,7 +303,7 @@ fn what_proves_a_grant_of_a_lost_session_is_asked_outside_of_the_next_one() {
         proof: of_lost,
         to,
     }));
-    let clients = world.asked.iter().map(|asked| asked.request.client);
+    let clients = world.asked.iter().map(|incoming| incoming.request.client);
     let is_named = |client| matches!(client, command::RetryIdentity::Key(_));
     assert_eq!(clients.filter(|client| is_named(*client)).count(), 2);
 }

@@ -33,8 +33,8 @@ fn converted() -> Reply {
     decided(Answer::Granted(grant), Some(NEW_TOKEN))
 }
 
-fn is_for_new_grant(ask: &ClientRequest) -> bool {
-    match ask {
+fn is_for_new_grant(request: &ClientRequest) -> bool {
+    match request {
         ClientRequest::Release { proof, .. } | ClientRequest::Renew { proof, .. } => {
             (proof.fence, proof.token) == (NEW, NEW_TOKEN)
         }
@@ -119,9 +119,9 @@ fn what_is_not_held_is_not_converted_and_not_believed_in() {
     for (refusal, mut world) in each {
         let call = world.call(convert_to(Mode::Exclusive));
         world.answer(&refused(refusal.clone()));
-        let heard = world.take_outputs();
-        assert_eq!(heard[0], lost(Loss::Refused));
-        assert!(matches!(&heard[1], Output::Answer { call: of, result: Err(_) } if *of == call));
+        let outputs = world.take_outputs();
+        assert_eq!(outputs[0], lost(Loss::Refused));
+        assert!(matches!(&outputs[1], Output::Answer { call: of, result: Err(_) } if *of == call));
         assert_eq!(world.client.valid_until(FENCE), None);
     }
 }
@@ -141,13 +141,13 @@ fn any_other_refusal_leaves_the_grant_as_it_is() {
         assert_eq!(world.client.valid_until(FENCE), until);
     }
     // For a lock that is not in the grant, the service would say that it is not held.
-    let want = ClientCall::Convert {
+    let request = ClientCall::Convert {
         fence: FENCE,
         parts: LockSet::one(Key::from_path("other").unwrap(), Mode::Shared),
         wait_ms: 0,
     };
     world.take_outputs();
-    world.call(want);
+    world.call(request);
     let [Output::Answer { result, .. }] = &world.take_outputs()[..] else {
         panic!("it is refused at once")
     };
@@ -174,21 +174,21 @@ fn an_unanswered_conversion_loses_the_lock() {
         wait_ms: 0,
     });
     advance_kept_alive(&mut world, 31);
-    let heard = world.take_outputs();
+    let outputs = world.take_outputs();
     let failed = Output::Answer {
         call,
         result: Err(Failed::TimedOut { sent: true }),
     };
-    assert!(heard.contains(&failed), "{heard:?}");
+    assert!(outputs.contains(&failed), "{outputs:?}");
     assert!(
         world.client.valid_until(FENCE).is_some(),
         "an answer may come"
     );
     advance_kept_alive(&mut world, 30);
     assert!(world.take_outputs().contains(&lost(Loss::Converted)));
-    let given_back = world.asked.iter().map(|asked| &asked.request.ask);
-    let is_it = |ask: &ClientRequest| matches!(ask, ClientRequest::Release { proof, .. } if proof.fence == FENCE);
-    assert_eq!(given_back.filter(|ask| is_it(ask)).count(), 1);
+    let requests = world.asked.iter().map(|incoming| &incoming.request.ask);
+    let is_it = |request: &ClientRequest| matches!(request, ClientRequest::Release { proof, .. } if proof.fence == FENCE);
+    assert_eq!(requests.filter(|request| is_it(request)).count(), 1);
 }
 
 #[test]

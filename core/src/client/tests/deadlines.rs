@@ -23,9 +23,9 @@ fn push() -> ClientCall {
 
 #[test]
 fn a_late_request_is_repeated_at_once_with_the_index_of_the_refusal() {
-    for want in [push(), acquire(LEASE, 0)] {
+    for request in [push(), acquire(LEASE, 0)] {
         let mut world = World::without_session();
-        world.call(want);
+        world.call(request);
         let first = world.answer(&late(41));
         assert_eq!(first.timing.sent_after, Some(Slot::new(0)));
         let second = &world.asked[0].request;
@@ -96,7 +96,7 @@ fn a_claim_that_was_sent_keeps_its_identity_and_its_first_time() {
     for make in [World::without_session, World::with_session] {
         let mut world = make();
         let calls = [(); 2].map(|()| world.call(acquire(LEASE, 60_000)));
-        let kept = world.asked[0].request.client;
+        let identity = world.asked[0].request.client;
         make_unreachable(&mut world);
         world.advance(1_000);
         world.step(Input::Abandon { call: calls[1] });
@@ -107,7 +107,7 @@ fn a_claim_that_was_sent_keeps_its_identity_and_its_first_time() {
             claims[claims.len() - 1].number,
             &refused(Refusal::Cancelled),
         );
-        assert_eq!(claims[0].request.client, kept);
+        assert_eq!(claims[0].request.client, identity);
         world.reply(claims[0].number, &granted(LEASE));
         let until = world.client.valid_until(FENCE).flatten().unwrap();
         assert_eq!(until.since(BEGAN).as_millis(), 11_988);

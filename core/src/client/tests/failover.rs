@@ -39,9 +39,9 @@ fn a_server_that_stays_full_is_left() {
         world.call(acquire(LEASE, 0));
         let mut refuse_for = |ms| {
             for _ in 0..ms / 10 {
-                let asked = core::mem::take(&mut world.asked);
-                for asked in asked {
-                    world.reply(asked.number, &Reply::Failed(failure.clone()));
+                let incoming = core::mem::take(&mut world.asked);
+                for incoming in incoming {
+                    world.reply(incoming.number, &Reply::Failed(failure.clone()));
                 }
                 world.advance(10);
             }
@@ -63,11 +63,11 @@ fn a_server_that_is_too_full_for_some_is_kept() {
         world.call(ClientCall::Ask(ClientRequest::Read(Query::Inspect {
             key: path(),
         })));
-        while let Some(asked) = world.asked.pop() {
-            let is_even = asked.number % 2 == 0;
+        while let Some(incoming) = world.asked.pop() {
+            let is_even = incoming.number % 2 == 0;
             let busy = Reply::Failed(Failure::Busy);
             let bad = refused(Refusal::NotHeld);
-            world.reply(asked.number, if is_even { &busy } else { &bad });
+            world.reply(incoming.number, if is_even { &busy } else { &bad });
         }
         world.advance(10);
     }
@@ -76,15 +76,15 @@ fn a_server_that_is_too_full_for_some_is_kept() {
 
 #[test]
 fn no_server_gets_all_of_the_patience() {
-    for patience in [3_000, 30_000] {
+    for timeout_ms in [3_000, 30_000] {
         let mut world = World::from_settings(Settings {
-            patience: Duration::from_millis(patience),
+            patience: Duration::from_millis(timeout_ms),
             ..settings(2, None)
         });
         world.call(ClientCall::Ask(ClientRequest::Read(Query::Inspect {
             key: path(),
         })));
-        world.advance(patience / 3 - 1);
+        world.advance(timeout_ms / 3 - 1);
         assert_eq!(world.servers.len(), 1);
         world.advance(1);
         assert_eq!(

@@ -27,11 +27,11 @@ fn what_every_server_refused_to_begin_did_not_happen() {
 
 #[test]
 fn no_later_refusal_takes_back_that_an_answer_was_lost() {
-    for said in [None, Some(Reply::Failed(Failure::Unknown))] {
+    for reply in [None, Some(Reply::Failed(Failure::Unknown))] {
         let mut world = World::without_session();
         let call = world.call(acquire(LEASE, 0));
-        match said {
-            Some(said) => drop(world.answer(&said)),
+        match reply {
+            Some(reply) => drop(world.answer(&reply)),
             None => world.fail_over(),
         }
         for _ in 0..40 {

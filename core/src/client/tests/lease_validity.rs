@@ -104,8 +104,8 @@ fn a_lock_with_a_delay_is_given_back_when_that_is_over() {
     world.advance(11_987);
     assert!(world.client.valid_until(FENCE).is_some());
     let gives_back = |world: &World| {
-        let mut asked = world.asked.iter().map(|asked| &asked.request.ask);
-        asked.any(|ask| matches!(ask, ClientRequest::Release { .. }))
+        let mut requests = world.asked.iter().map(|requests| &requests.request.ask);
+        requests.any(|request| matches!(request, ClientRequest::Release { .. }))
     };
     world.advance(5_000);
     assert_eq!(world.take_outputs().last(), Some(&lost(Loss::Time)));
@@ -183,8 +183,8 @@ fn a_lease_that_was_waited_for_is_renewed_before_it_is_handed_out() {
     assert_eq!(world.take_outputs(), []);
     world.advance(300);
     world.answer(&renewed(12_000));
-    let heard = world.take_outputs();
-    assert!(is_ok(&heard[0], call));
+    let outputs = world.take_outputs();
+    assert!(is_ok(&outputs[0], call));
     assert_eq!(world.validity_ms(), Some(11_688));
 }
 
@@ -271,12 +271,12 @@ fn a_client_that_takes_a_grant_names_the_request_so_that_a_retry_is_recognized()
         },
     };
     let call = world.call(ClientCall::Ask(ClientRequest::Force(force.clone())));
-    let asked = world.asked[0].request.clone();
-    assert_eq!(asked.ask, ClientRequest::Force(force));
-    assert!(matches!(asked.client, command::RetryIdentity::Key(_)));
+    let request = world.asked[0].request.clone();
+    assert_eq!(request.ask, ClientRequest::Force(force));
+    assert!(matches!(request.client, command::RetryIdentity::Key(_)));
     world.advance(1_000);
     world.fail_over();
-    assert_eq!(world.asked[0].request, asked, "the same request");
+    assert_eq!(world.asked[0].request, request, "the same request");
     let answer = Answer::Forced {
         fence: FENCE,
         holder: Bytes::new(),
@@ -299,9 +299,9 @@ fn a_reason_that_is_too_long_is_refused_and_not_cut() {
     };
     world.call(ClientCall::Ask(ClientRequest::Kill(kill)));
     assert!(world.asked.is_empty());
-    let heard = &world.heard[0];
+    let output = &world.heard[0];
     assert!(
-        matches!(heard, Output::Answer { result: Err(Failed::Invalid(what)), .. } if what.contains("255"))
+        matches!(output, Output::Answer { result: Err(Failed::Invalid(what)), .. } if what.contains("255"))
     );
 }
 
@@ -318,8 +318,8 @@ fn a_keep_alive_that_is_not_answered_is_sent_again_elsewhere_and_counts_anew() {
     let (session, secret) = (SESSION, SECRET);
     assert_eq!(resumed.ask, ClientRequest::Resume { session, secret });
     world.answer(&kept_alive());
-    let believed = world.validity_ms().unwrap();
-    assert!((9_950..=9_990).contains(&believed), "{believed}");
+    let validity_ms = world.validity_ms().unwrap();
+    assert!((9_950..=9_990).contains(&validity_ms), "{validity_ms}");
 }
 
 #[test]

@@ -165,11 +165,11 @@ fn probe_latency(config: &Config, reply: &Reply, takes_ms: [u64; 5]) -> Option<D
         if let ControlFlow::Break(round_trip) = probe.read(now, &mut input, &mut output) {
             return round_trip;
         }
-        let mut asked = Vec::new();
+        let mut requests = Vec::new();
         connection
-            .read_requests(config, &mut output, &mut asked, &mut input)
+            .read_requests(config, &mut output, &mut requests, &mut input)
             .unwrap();
-        for one in asked {
+        for one in requests {
             assert!(matches!(one.request.ask, ClientRequest::Read(_)));
             connection.write_reply(config, one.number, reply, &mut input);
         }

@@ -38,11 +38,11 @@ fn an_event_of_a_new_kind_is_stepped_over() {
         slot: Slot::new(9),
         number,
     };
-    let transition = |number, what| LockEvent {
+    let transition = |number, kind| LockEvent {
         moment: moment(number),
         stamp: ClusterTime::ZERO,
         key: path(),
-        what,
+        what: kind,
         claim: Claim::Grant(FENCE),
         mode: Mode::Exclusive,
         delay_ms: 0,
@@ -65,15 +65,15 @@ fn an_event_of_a_new_kind_is_stepped_over() {
     };
     let (slot, stamp) = (Slot::new(9), ClusterTime::ZERO);
     world.answer_with(&Reply::Events { page, slot, stamp }, opcodes::EVENT, 12, 13);
-    let heard = world.take_outputs();
+    let outputs = world.take_outputs();
     let [
         Output::Answer {
             call: of,
             result: Ok(ServerMessage::Events { page, .. }),
         },
-    ] = &heard[..]
+    ] = &outputs[..]
     else {
-        panic!("{heard:?}")
+        panic!("{outputs:?}")
     };
     assert_eq!((*of, &page.transitions), (call, &vec![known]));
     assert!(page.is_cut, "its user asks how the lock is");

@@ -78,10 +78,10 @@ fn a_renewal_that_was_on_its_way_does_not_count() {
 fn what_nothing_renews_is_looked_at() {
     for (life, renew, ms) in [(LEASE, false, Some(3_000)), (Lifetime::Static, true, None)] {
         let mut world = holder_of(life, renew);
-        let asked = world.answer(&held_for(ms)).ask;
+        let request = world.answer(&held_for(ms)).ask;
         assert!(
-            matches!(asked, ClientRequest::Read(Query::Verify(_))),
-            "{asked:?}"
+            matches!(request, ClientRequest::Read(Query::Verify(_))),
+            "{request:?}"
         );
         assert_eq!(world.validity_ms(), ms.map(|ms| ms - 3));
         assert!(world.asked.is_empty(), "once is enough");
@@ -96,7 +96,7 @@ fn what_nothing_renews_is_looked_at() {
 #[test]
 fn a_grant_that_is_converted_meanwhile_is_not_lost() {
     let mut world = holder_of(Lifetime::Static, true);
-    let looked = world.asked.remove(0);
+    let incoming = world.asked.remove(0);
     let parts = LockSet::one(path(), Mode::Exclusive);
     let (fence, wait_ms) = (FENCE, 0);
     world.call(ClientCall::Convert {
@@ -104,7 +104,7 @@ fn a_grant_that_is_converted_meanwhile_is_not_lost() {
         parts,
         wait_ms,
     });
-    world.asked.insert(0, looked);
+    world.asked.insert(0, incoming);
     world.answer(&verdict(None));
     assert_eq!(world.take_outputs(), []);
     assert!(world.client.valid_until(FENCE).is_some());
@@ -117,8 +117,8 @@ fn a_session_is_kept_alive_at_once() {
     world.answer(&granted_in_session(Lifetime::Session));
     world.take_outputs();
     world.step(Input::Check { fence: FENCE });
-    let asked = world.answer(&refused(Refusal::SessionKilled)).ask;
-    assert_eq!(asked, ClientRequest::KeepAlive { session: SESSION });
+    let request = world.answer(&refused(Refusal::SessionKilled)).ask;
+    assert_eq!(request, ClientRequest::KeepAlive { session: SESSION });
     let expected = [Output::SessionLost(Loss::Killed), lost(Loss::Killed)];
     assert_eq!(world.take_outputs(), expected);
 }

@@ -66,7 +66,7 @@ fn a_release_that_counts_down_is_known_again() {
     assert!(matches!(first, command::RetryIdentity::Session { .. }));
     world.fail_over();
     world.answer(&Reply::Resumed);
-    let again = world.asked.iter().map(|asked| asked.request.client);
+    let again = world.asked.iter().map(|incoming| incoming.request.client);
     assert!(
         again.clone().any(|client| is_same_request(client, first)),
         "{first:?}"
@@ -108,13 +108,13 @@ fn an_abandoned_reentry_is_released_once() {
     let second = world.call(reentrant_acquire());
     world.step(Input::Abandon { call: second });
     world.answer(&entered(2));
-    let asked = &world.asked[0].request;
+    let request = &world.asked[0].request;
     assert!(matches!(
-        asked.ask,
+        request.ask,
         ClientRequest::Release { all: false, .. }
     ));
     assert!(matches!(
-        asked.client,
+        request.client,
         command::RetryIdentity::Session { .. }
     ));
     assert!(world.validity_ms().is_some(), "the first one has it");
@@ -184,10 +184,10 @@ fn a_claim_does_not_enter_what_is_about_to_be_given_back() {
     );
     world.advance(4_000);
     world.answer_keep_alives();
-    let asked = world.answer(&released(0)).ask;
+    let request = world.answer(&released(0)).ask;
     assert!(
-        matches!(asked, ClientRequest::Release { all: true, .. }),
-        "{asked:?}"
+        matches!(request, ClientRequest::Release { all: true, .. }),
+        "{request:?}"
     );
     world.answer_keep_alives();
     assert!(is_claim(&world.answer(&entered(1)).ask));

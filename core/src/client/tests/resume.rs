@@ -45,9 +45,9 @@ fn resuming_client() -> (World, CallId) {
     let client = Client::new(settings(2, Some(10_000)), Seed::new(1), BEGAN);
     let mut world = World::from_client(client.with_resumed_session(session));
     let call = world.call(query());
-    let shown = world.answer(&Reply::Resumed).ask;
+    let request = world.answer(&Reply::Resumed).ask;
     let (session, secret) = (SESSION, SECRET);
-    assert_eq!(shown, ClientRequest::Resume { session, secret });
+    assert_eq!(request, ClientRequest::Resume { session, secret });
     (world, call)
 }
 
@@ -55,20 +55,20 @@ fn resuming_client() -> (World, CallId) {
 fn it_has_what_the_session_has_and_keeps_that() {
     let (mut world, call) = resuming_client();
     world.advance(1_000);
-    let asked = world.answer(&session_contents(None)).ask;
+    let request = world.answer(&session_contents(None)).ask;
     assert!(matches!(
-        asked,
+        request,
         ClientRequest::Read(Query::SessionContents { .. })
     ));
     assert!(is_ok(&world.take_outputs()[0], call));
     // The remaining time of the session, counted from when the client asked.
     assert_eq!(world.validity_ms(), Some(6_992));
-    let asked = world.answer(&kept_alive()).ask;
-    assert_eq!(asked, ClientRequest::KeepAlive { session: SESSION });
+    let request = world.answer(&kept_alive()).ask;
+    assert_eq!(request, ClientRequest::KeepAlive { session: SESSION });
     assert_eq!(world.validity_ms(), Some(8_990));
     world.call(ClientCall::Release { fence: FENCE });
-    let asked = &world.asked.last().unwrap().request.ask;
-    assert!(matches!(asked, ClientRequest::Release { proof, .. } if proof.token == TOKEN));
+    let request = &world.asked.last().unwrap().request.ask;
+    assert!(matches!(request, ClientRequest::Release { proof, .. } if proof.token == TOKEN));
 }
 
 /// An operator revoked the grant, and no keep-alive extends that end.
@@ -91,10 +91,10 @@ fn what_ends_before_the_session_is_not_believed_in_for_longer() {
 fn a_claim_waits_until_it_is_known_which_numbers_are_free() {
     let (mut world, _) = resuming_client();
     world.call(acquire(Lifetime::Session, 0));
-    let is_claim = |asked: &IncomingRequest| matches!(asked.request.ask, ClientRequest::Acquire(_));
+    let is_claim = |incoming: &IncomingRequest| matches!(incoming.request.ask, ClientRequest::Acquire(_));
     assert!(!world.asked.iter().any(is_claim));
     world.answer(&session_contents(None));
-    let claim = world.asked.iter().find(|asked| is_claim(asked)).unwrap();
+    let claim = world.asked.iter().find(|incoming| is_claim(incoming)).unwrap();
     let expected = command::RetryIdentity::Session {
         id: SESSION,
         seq: RequestSeq::new(8),
@@ -118,8 +118,8 @@ fn a_session_that_is_gone_is_said_to_be_and_no_other_opened() {
             .contains(&Output::Answer { call, result })
     );
     let opens = |world: &World| {
-        let mut asked = world.asked.iter().map(|asked| &asked.request.ask);
-        asked.any(|ask| matches!(ask, ClientRequest::OpenSession { .. }))
+        let mut requests = world.asked.iter().map(|requests| &requests.request.ask);
+        requests.any(|request| matches!(request, ClientRequest::OpenSession { .. }))
     };
     assert!(!opens(&world));
     world.call(acquire(Lifetime::Session, 0));

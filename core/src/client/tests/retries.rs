@@ -180,10 +180,10 @@ fn an_unanswered_call_ends_and_says_whether_it_was_sent() {
 #[test]
 fn an_unanswered_query_changed_nothing() {
     let mut world = World::without_session();
-    let asked = world.call(ClientCall::Ask(ClientRequest::Servers));
+    let call = world.call(ClientCall::Ask(ClientRequest::Servers));
     world.advance(30_000);
     let no = Failed::TimedOut { sent: false };
-    assert_eq!(failure_of(&world, asked), Some(&no));
+    assert_eq!(failure_of(&world, call), Some(&no));
 }
 
 #[test]
@@ -365,9 +365,9 @@ fn it_notices_another_configuration_and_forgets_it_for_no_older_one() {
     let forked = changed("bob");
     for (server, known) in [(&after, &after), (&before, &after), (&forked, &forked)] {
         world.advance(3_400);
-        let asked = world.asked.remove(0);
-        assert!(matches!(asked.request.ask, ClientRequest::KeepAlive { .. }));
-        world.reply_with_config(server, asked.number, &kept_alive());
+        let incoming = world.asked.remove(0);
+        assert!(matches!(incoming.request.ask, ClientRequest::KeepAlive { .. }));
+        world.reply_with_config(server, incoming.number, &kept_alive());
         assert_eq!(
             world.client.config_version(),
             Some(known.shared().version())

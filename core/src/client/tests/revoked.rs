@@ -30,13 +30,13 @@ fn kept_alive_but_revoked(left_ms: u64) -> Reply {
 /// What the user was last told of the grant, in milliseconds from now: the time to rely on it, and
 /// the latest possible end.
 fn last_reported_validity(world: &mut World) -> (u64, u64) {
-    let heard = world.take_outputs();
+    let outputs = world.take_outputs();
     let Some(Output::Grant {
         fence: FENCE,
         news: GrantEvent::Revoked { until, last },
-    }) = heard.last()
+    }) = outputs.last()
     else {
-        panic!("{heard:?}")
+        panic!("{outputs:?}")
     };
     let ms = |at: &HostTime| u64::try_from(at.since(world.now).as_millis()).unwrap();
     (ms(until), ms(last))
@@ -65,7 +65,7 @@ fn a_lease_is_renewed_to_its_end_and_then_given_back() {
     assert_eq!(world.take_outputs(), []);
     world.advance(1);
     assert_eq!(world.take_outputs(), [lost(Loss::Revoked)]);
-    let last = world.asked.last().map(|asked| &asked.request.ask);
+    let last = world.asked.last().map(|incoming| &incoming.request.ask);
     assert!(
         matches!(last, Some(ClientRequest::Release { .. })),
         "{last:?}"

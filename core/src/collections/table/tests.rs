@@ -144,11 +144,11 @@ fn a_name_takes_four_bytes_also_when_there_may_be_none() {
 fn pages_stay_where_they_are() {
     let mut table = Table::default();
     let first = table.insert(1u64);
-    let place = core::ptr::from_ref(table.at(first));
+    let address = core::ptr::from_ref(table.at(first));
     for record in 0..10_000 {
         table.insert(record);
     }
-    assert!(core::ptr::eq(place, table.at(first)));
+    assert!(core::ptr::eq(address, table.at(first)));
 }
 
 /// Also where nothing is any more: a walk that must be short is.

@@ -131,28 +131,28 @@ fn a_server_that_disagrees_is_named_with_the_reason() {
         begin_bootstrap(2, 3),
         begin_bootstrap(3, 3),
     );
-    let why =
+    let disagreement =
         |one: &Bootstrap, three: BootstrapMessage| match next_step(one, &[message(&two), three]) {
             BootstrapStep::Wait(obstacles) => obstacles.last().unwrap().1.to_string(),
             step => panic!("{step:?}"),
         };
-    let says = |one: &Bootstrap, three: BootstrapMessage, text: &str| {
-        let found = why(one, three);
+    let assert_reason = |one: &Bootstrap, three: BootstrapMessage, text: &str| {
+        let found = disagreement(one, three);
         assert!(found.contains(text), "{found}");
     };
     let others = [(1, 11), (2, 20), (3, 30)];
-    says(
+    assert_reason(
         &one,
         changed(&three, |message| message.version = 2),
         "version 2",
     );
     let cluster = ClusterId([8; 16]);
-    says(
+    assert_reason(
         &one,
         changed(&three, |message| message.cluster = cluster),
         "another `cluster`",
     );
-    says(
+    assert_reason(
         &one,
         changed(&three, |message| message.list += 1),
         "another list",
@@ -162,14 +162,14 @@ fn a_server_that_disagrees_is_named_with_the_reason() {
             message.stage = BootstrapStage::Founded(Incarnation::new(with))
         })
     };
-    says(&one, founded(10), "lost the record");
-    says(&one, founded(11), "other data directories");
-    says(&one, message(&agreed(3, &others)), "other data directories");
+    assert_reason(&one, founded(10), "lost the record");
+    assert_reason(&one, founded(11), "other data directories");
+    assert_reason(&one, message(&agreed(3, &others)), "other data directories");
     let one = agreed(1, &ALL);
     let wiped = changed(&three, |message| message.incarnation = Incarnation::new(31));
-    says(&one, wiped, "restore that one");
+    assert_reason(&one, wiped, "restore that one");
     let others = [(1, 10), (2, 21), (3, 30)];
-    says(&one, message(&agreed(3, &others)), "other data directories");
+    assert_reason(&one, message(&agreed(3, &others)), "other data directories");
     let strange = changed(&three, |message| message.node = NodeId::new(2));
     let answers = BTreeMap::from([(NodeId::new(2), message(&two)), (NodeId::new(3), strange)]);
     let BootstrapStep::Wait(obstacles) = one.decide_next_step(&answers) else {
@@ -184,18 +184,18 @@ fn a_server_that_disagrees_is_named_with_the_reason() {
 
 #[test]
 fn what_was_kept_is_gone_on_with() {
-    let drawn = Incarnation::new(99);
-    let kept = BootstrapRecord {
+    let fresh = Incarnation::new(99);
+    let stored = BootstrapRecord {
         list: 5,
         ..begin_bootstrap(1, 3).record().clone()
     };
     // The file was corrected before any server was asked for more.
-    let again = Bootstrap::begin(config(1, 3), Some(kept), drawn).unwrap();
+    let again = Bootstrap::begin(config(1, 3), Some(stored), fresh).unwrap();
     assert_eq!(again.record(), begin_bootstrap(1, 3).record());
-    let kept = agreed(1, &ALL).record().clone();
-    let again = Bootstrap::begin(config(1, 3), Some(kept.clone()), drawn).unwrap();
-    assert_eq!(again.record(), &kept);
-    let other = Bootstrap::begin(config(1, 2), Some(kept), drawn);
+    let stored = agreed(1, &ALL).record().clone();
+    let again = Bootstrap::begin(config(1, 3), Some(stored.clone()), fresh).unwrap();
+    assert_eq!(again.record(), &stored);
+    let other = Bootstrap::begin(config(1, 2), Some(stored), fresh);
     assert_eq!(other.unwrap_err(), MemberListMismatch);
 }
 
@@ -321,20 +321,20 @@ impl World {
         let mut rounds = vec![BTreeMap::new()];
         for other in (0..self.disks.len()).filter(|other| *other != at) {
             let from = node_at(other);
-            let heard: Vec<_> = self.said.iter().filter(|said| said.0 == from).collect();
+            let received: Vec<_> = self.said.iter().filter(|sent| sent.0 == from).collect();
             let with = |round: &BTreeMap<NodeId, BootstrapMessage>| {
-                let asked = self.bootstrap(other).message_for(node_at(at));
+                let request = self.bootstrap(other).message_for(node_at(at));
                 let answer = |(_, incarnation, stage): &&(NodeId, Incarnation, BootstrapStage)| {
                     let message = BootstrapMessage {
                         incarnation: *incarnation,
                         stage: stage.clone(),
-                        ..asked.clone()
+                        ..request.clone()
                     };
                     let mut round = round.clone();
                     round.insert(from, message);
                     round
                 };
-                heard.iter().map(answer).collect::<Vec<_>>()
+                received.iter().map(answer).collect::<Vec<_>>()
             };
             let more: Vec<_> = rounds.iter().flat_map(with).collect();
             rounds.extend(more);

@@ -31,7 +31,7 @@ fn changed(shared: &SharedConfig, change: &Change) -> Result<SharedConfig, Chang
     let at = Slot::new(now.get() + 1);
     match shared.apply(at, ClusterTime::from_nanos(at.get()), "ann", now, change) {
         Ok(next) => Ok(next),
-        Err(Refused::Unfit(why)) => Err(why),
+        Err(Refused::Unfit(reason)) => Err(reason),
         Err(Refused::Moved { .. }) => panic!("no other operator changes anything"),
     }
 }
@@ -111,15 +111,15 @@ fn a_leaving_member_waits_for_a_joining_one_if_all_the_others_drain() {
     }
     // Until the new member votes, the planned changes can be taken back.
     let goes = changed(&grows, &Change::Remove { node: node(2) }).unwrap();
-    let given_up = Change::Remove { node: node(3) };
-    assert_eq!(changed(&goes, &given_up), Err(ChangeConflict::Leaders));
+    let removal = Change::Remove { node: node(3) };
+    assert_eq!(changed(&goes, &removal), Err(ChangeConflict::Leaders));
     let stays = Change::Role {
         node: node(2),
         role: Role::Voter,
     };
     let stays = changed(&goes, &stays).unwrap();
     assert_eq!(
-        changed(&stays, &given_up).map(|shared| voters(&shared)),
+        changed(&stays, &removal).map(|shared| voters(&shared)),
         Ok(vec![1, 2])
     );
 }
@@ -133,9 +133,9 @@ fn a_replaced_member_votes_until_the_new_one_does() {
     assert_eq!(voters(&replaced), [1, 2, 4]);
     assert_eq!(replaced.member(node(3)), None);
     // If the new member is removed again, the old one stays.
-    let kept = changed(&shared, &Change::Remove { node: node(4) }).unwrap();
-    assert_eq!(voters(&kept), [1, 2, 3]);
-    assert_eq!(kept.member(node(3)).unwrap().next, None);
+    let reverted = changed(&shared, &Change::Remove { node: node(4) }).unwrap();
+    assert_eq!(voters(&reverted), [1, 2, 3]);
+    assert_eq!(reverted.member(node(3)).unwrap().next, None);
 }
 
 #[test]
@@ -227,8 +227,8 @@ fn a_change_of_mind_is_one_change() {
         role,
     };
     let shared = changed(&cluster(3), &role(Role::Observer)).unwrap();
-    let kept = changed(&shared, &role(Role::Voter)).unwrap();
-    assert_eq!(after_stop_sign(&kept, &[]), None);
+    let reverted = changed(&shared, &role(Role::Voter)).unwrap();
+    assert_eq!(after_stop_sign(&reverted, &[]), None);
     let shared = after_stop_sign(&shared, &[]).unwrap();
     assert_eq!(voters(&shared), [1, 2]);
     assert_eq!(shared.member(node(3)).unwrap().role, Role::Observer);
@@ -265,10 +265,10 @@ fn an_invitation_is_used_once_and_in_time() {
     assert_eq!(late, Err(Refused::Unfit(ChangeConflict::NotInvited)));
     let revoked = changed(&invited, &Change::Uninvite { secret_hash }).unwrap();
     assert_eq!(changed(&revoked, &join(2)), Err(ChangeConflict::NotInvited));
-    let asked = changed(&changed(&cluster(1), &invite(true)).unwrap(), &join(2)).unwrap();
-    assert!(!asked.member(node(2)).unwrap().is_in());
-    assert_eq!(after_stop_sign(&asked, &[2]), None, "no operator approved");
-    let approved = changed(&asked, &Change::Approve { node: node(2) }).unwrap();
+    let joining = changed(&changed(&cluster(1), &invite(true)).unwrap(), &join(2)).unwrap();
+    assert!(!joining.member(node(2)).unwrap().is_in());
+    assert_eq!(after_stop_sign(&joining, &[2]), None, "no operator approved");
+    let approved = changed(&joining, &Change::Approve { node: node(2) }).unwrap();
     assert_eq!(voters(&after_stop_sign(&approved, &[2]).unwrap()), [1, 2]);
     let again = changed(&approved, &Change::Approve { node: node(2) });
     assert_eq!(again, Err(ChangeConflict::NotAsked));

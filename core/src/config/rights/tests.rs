@@ -37,7 +37,7 @@ fn changed(shared: &SharedConfig, change: &Change) -> SharedConfig {
 
 fn refused(shared: &SharedConfig, change: &Change) -> ChangeConflict {
     match try_change(shared, change) {
-        Err(Refused::Unfit(why)) => why,
+        Err(Refused::Unfit(reason)) => reason,
         other => panic!("{other:?}"),
     }
 }
@@ -86,14 +86,14 @@ fn a_rule_allows_what_its_verb_says_and_no_more() {
     ];
     for (verb, allowed) in allowed {
         let rights = with_rules(&[rule("ci", verb, under("deploy/"), Some(1))]);
-        for wanted in Verb::ALL {
-            let reach = |user, zone| rights.permitted_locks(user, wanted, zone);
+        for required in Verb::ALL {
+            let reach = |user, zone| rights.permitted_locks(user, required, zone);
             let reached = reach("ci", Some(ZoneId::new(1)));
-            let is_allowed = allowed.contains(&wanted);
+            let is_allowed = allowed.contains(&required);
             assert_eq!(
                 reached.contains(b"deploy/prod"),
                 is_allowed,
-                "{verb:?} {wanted:?}"
+                "{verb:?} {required:?}"
             );
             assert!(!reached.contains(b"deploy") && !reached.contains_all());
             assert_eq!(reached.is_empty(), !is_allowed);
@@ -181,15 +181,15 @@ fn a_caller_is_identified_by_its_credentials() {
     assert_eq!(user(Principal::Root, before), Ok(User::Named("root")));
     let anonymous = user(Principal::Anonymous, before);
     assert_eq!(anonymous, Err(Unauthenticated::Nothing));
-    for (days, seconds, said) in [
+    for (days, seconds, expected) in [
         (3, 0, "3 days"),
         (1, 0, "1 day"),
         (0, 7200, "2 hours"),
         (0, 0, "0 seconds"),
     ] {
         let now = until.plus(Duration::from_secs(days * 86_400 + seconds));
-        let why = user(of("k1"), now).unwrap_err().to_string();
-        assert_eq!(why, format!("this API key expired {said} ago"));
+        let message = user(of("k1"), now).unwrap_err().to_string();
+        assert_eq!(message, format!("this API key expired {expected} ago"));
     }
     let web = user(Principal::Certificate("cert:web"), before);
     assert_eq!(web, Ok(User::Named("cert:web")));

@@ -20,15 +20,15 @@ pub(in crate::machine) struct UserAllowance<'a> {
 }
 
 impl UserAllowance<'_> {
-    /// Refuses a claim that would give the user `wanted` of these locks, if that is too many.
-    pub(in crate::machine) fn check(&self, parts: &LockSet, wanted: usize) -> Result<(), Refusal> {
+    /// Refuses a claim that would give the user `additional` of these locks, if that is too many.
+    pub(in crate::machine) fn check(&self, parts: &LockSet, additional: usize) -> Result<(), Refusal> {
         let keys = parts.iter().map(|part| part.key.as_bytes());
         let quotas = keys.map(|key| self.limits.quota_for(Some(key)));
         let max = quotas
             .fold(UserQuota::NONE, UserQuota::most_restrictive)
             .locks;
-        let has_room = |max| u32::try_from(self.has + wanted).is_ok_and(|locks| locks <= max);
-        let Some(max) = max.map(NonZeroU32::get).filter(|max| !has_room(*max)) else {
+        let fits = |max| u32::try_from(self.has + additional).is_ok_and(|locks| locks <= max);
+        let Some(max) = max.map(NonZeroU32::get).filter(|max| !fits(*max)) else {
             return Ok(());
         };
         let (user, zone) = (self.user.into(), self.zone.into());
@@ -100,8 +100,8 @@ impl Machine {
             let parts = convert.parts.count();
             convert.wait_ms > 0 && self.exceeded_zone_limit(zone, parts, false).is_some()
         } else if let Operation::OpenSession { identifier, .. } = &command.operation {
-            let judged = self.plan_session(command, identifier);
-            matches!(judged, Err(Refusal::Quota { .. }))
+            let plan = self.plan_session(command, identifier);
+            matches!(plan, Err(Refusal::Quota { .. }))
         } else {
             false
         }

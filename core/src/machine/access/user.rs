@@ -50,9 +50,9 @@ impl Machine {
     pub(in crate::machine) fn locks_by_user(&self) -> Vec<(Option<Ref<User>>, usize)> {
         let held = self.grants.iter();
         let held = held.map(|(at, grant)| (grant.user, self.grant_quota_count(at)));
-        let wanted = self.tickets.iter();
-        let wanted = wanted.map(|(_, ticket)| (ticket.user(), self.ticket_quota_count(ticket)));
-        let all = held.chain(wanted);
+        let waiting = self.tickets.iter();
+        let waiting = waiting.map(|(_, ticket)| (ticket.user(), self.ticket_quota_count(ticket)));
+        let all = held.chain(waiting);
         all.filter(|(user, _)| user.is_some()).collect()
     }
 }

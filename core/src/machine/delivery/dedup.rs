@@ -404,9 +404,9 @@ impl Machine {
         if self.find_live_session(command.zone, id) == Some(at) && !answer.is_undecided() {
             let outcome = outcome.unwrap_or_else(|| RequestOutcome::from_answer(&answer));
             let answers = self.sessions.answers_mut(at);
-            let place = answers.partition_point(|answer| answer.seq < seq);
+            let index = answers.partition_point(|answer| answer.seq < seq);
             let numbered = outcome.clone();
-            answers.insert(place, NumberedOutcome { seq, hash, outcome });
+            answers.insert(index, NumberedOutcome { seq, hash, outcome });
             self.record_caller(Some(&numbered), (command, false), events);
         }
         answer

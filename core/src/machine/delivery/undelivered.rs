@@ -63,15 +63,15 @@ impl Machine {
     pub(in crate::machine) fn on_grant_undelivered(
         &mut self,
         zone: ZoneId,
-        unheard: UndeliveredGrant,
+        undelivered: UndeliveredGrant,
         by: CommandId,
     ) -> Result<Answer, Refusal> {
-        let (fence, seq) = (unheard.fence, unheard.request);
+        let (fence, seq) = (undelivered.fence, undelivered.request);
         let request = CommandId { seq, ..by };
         let found = self.live_grant_by_fence(zone, fence);
         let unknown = found.filter(|at| self.remove_answered_request(*at, request));
         let at = unknown.ok_or(Refusal::NotHeld)?;
-        if let Some(session) = unheard
+        if let Some(session) = undelivered
             .session
             .and_then(|id| self.find_live_session(zone, id))
         {
@@ -96,8 +96,8 @@ impl Machine {
             .grants
             .iter()
             .filter_map(|(at, grant)| match &grant.state {
-                GrantState::Told(told) if !told.requests.is_empty() => {
-                    Some((at, told.expiry.clone()))
+                GrantState::Told(delivery) if !delivery.requests.is_empty() => {
+                    Some((at, delivery.expiry.clone()))
                 }
                 GrantState::Told(_)
                 | GrantState::Held(_)
@@ -113,13 +113,13 @@ impl Machine {
     /// Forgets a request that was answered with a static grant. Returns whether it was the last.
     fn remove_answered_request(&mut self, at: Ref<Grant>, request: CommandId) -> bool {
         self.grants.update(at, |grant| {
-            let GrantState::Told(told) = &mut grant.state else {
+            let GrantState::Told(delivery) = &mut grant.state else {
                 return false;
             };
-            let known = told.requests.binary_search(&request);
+            let known = delivery.requests.binary_search(&request);
             known.is_ok_and(|nth| {
-                told.requests.remove(nth);
-                told.requests.is_empty()
+                delivery.requests.remove(nth);
+                delivery.requests.is_empty()
             })
         })
     }
@@ -131,9 +131,9 @@ impl Machine {
         from: RequestSource,
         command: &Command,
     ) {
-        let asks_for_static = matches!(&command.operation, Operation::Acquire(claim) if claim.life == Lifetime::Static);
+        let is_static = matches!(&command.operation, Operation::Acquire(claim) if claim.life == Lifetime::Static);
         let Some(RequestOutcome::Granted { fence }) =
-            self.outcome_mut(from).filter(|_| asks_for_static)
+            self.outcome_mut(from).filter(|_| is_static)
         else {
             return;
         };
@@ -142,7 +142,7 @@ impl Machine {
             return;
         };
         let mut requests = match &self.grants.at(at).state {
-            GrantState::Told(told) => told.requests.clone(),
+            GrantState::Told(delivery) => delivery.requests.clone(),
             GrantState::Held(Expiry::Session { .. }) => {
                 self.grants.leave_session(at, &mut self.sessions);
                 Vec::new()

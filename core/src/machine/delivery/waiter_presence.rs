@@ -112,9 +112,9 @@ impl Ticket {
         {
             return self.deadline.min(now.plus(POSITION_RETENTION));
         }
-        let is_asked =
+        let is_connected =
             self.converted_grant().is_none() && callers.is_some_and(|callers| !callers.returns);
-        let ms = if is_asked { ANSWER_MS } else { OFFER_MS };
+        let ms = if is_connected { ANSWER_MS } else { OFFER_MS };
         now.plus(Duration::from_millis(ms))
     }
 
@@ -265,12 +265,12 @@ impl Machine {
     /// The deadlock that a passed-over claim would close at its own position.
     fn deadlock_on_return(&mut self, at: Ref<Ticket>) -> Option<Refusal> {
         let ticket = self.tickets.at(at);
-        let wanted: Vec<WantedLock> = self.wanted_locks(ticket).collect();
+        let claimed: Vec<WantedLock> = self.wanted_locks(ticket).collect();
         let new_claim = NewClaim {
             queue_key: ticket.queue_key_if_present(),
             session: ticket.session(),
             name: self.waiter_name(ticket),
-            wanted: &wanted,
+            wanted: &claimed,
             reentrant: false,
             converts: None,
         };

@@ -61,8 +61,8 @@ impl Machine {
         if change.is_of_rights() && self.level < Level::IN_TIME {
             // Servers of the first release cannot decode this change, and refuse it in the same
             // way.
-            let what = "some servers run a version without users: upgrade them first";
-            return Err(Refusal::Invalid { what });
+            let reason = "some servers run a version without users: upgrade them first";
+            return Err(Refusal::Invalid { what: reason });
         }
         let admission = match self.level >= Level::SENDER_TIME {
             true => AdmissionRules::Strict,
@@ -79,7 +79,7 @@ impl Machine {
                 let mark = made.ok_or(Refusal::ConfigMoved { now })?;
                 Ok((mark, None))
             }
-            Err(Refused::Unfit(why)) => Err(Refusal::ConfigUnfit { why }),
+            Err(Refused::Unfit(message)) => Err(Refusal::ConfigUnfit { why: message }),
         }
     }
 }

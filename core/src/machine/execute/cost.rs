@@ -51,7 +51,7 @@ impl Machine {
 
     fn extra_cost(&self, zone: ZoneId, operation: &Operation) -> usize {
         let held = |fence: &Fence| self.grant_key_count_by_fence(zone, *fence);
-        let wanted = |ticket: &TicketId| {
+        let ticket_locks = |ticket: &TicketId| {
             let ticket = self.tickets.find(zone, ticket);
             ticket.map_or(0, |at| self.touched_key_count(at))
         };
@@ -71,10 +71,10 @@ impl Machine {
             | Operation::ReportFailure { fence, .. }
             | Operation::Convert(Convert { fence, .. })
             | Operation::Force(Force { fence, .. }) => held(fence),
-            Operation::Transfer { fence, to, .. } => held(fence) + wanted(to),
+            Operation::Transfer { fence, to, .. } => held(fence) + ticket_locks(to),
             Operation::Cancel { ticket }
             | Operation::Confirm { ticket }
-            | Operation::CallerLeft { ticket, .. } => wanted(ticket),
+            | Operation::CallerLeft { ticket, .. } => ticket_locks(ticket),
             Operation::SetLimit { .. } | Operation::RemoveLimit { .. }
                 if self.has_search_cache() =>
             {

@@ -122,8 +122,8 @@ impl Machine {
             LogPosition::first_after(self.applied).ticket_id(),
         );
         let mut visits = self.limits.deadlock_visits;
-        let judged = self.plan_conversion((zone, convert), queue_key, session, &mut visits);
-        let (grant, changes, course) = judged?;
+        let plan = self.plan_conversion((zone, convert), queue_key, session, &mut visits);
+        let (grant, changes, course) = plan?;
         Ok(match course {
             ConversionStep::Less | ConversionStep::More => DryRun::Get(convert.parts.clone()),
             ConversionStep::Waits => self.dry_run_wait(queue_key, Some(grant), &changes, false),
@@ -134,12 +134,12 @@ impl Machine {
         &self,
         queue_key: QueueKey,
         converts: Option<Ref<Grant>>,
-        wanted: &[WantedLock],
+        claimed: &[WantedLock],
         any: bool,
     ) -> DryRun {
         DryRun::Wait {
-            position: self.predicted_position(queue_key, wanted, any),
-            by: self.blockers(queue_key, converts, wanted.iter().copied()),
+            position: self.predicted_position(queue_key, claimed, any),
+            by: self.blockers(queue_key, converts, claimed.iter().copied()),
         }
     }
 
@@ -163,11 +163,11 @@ impl Machine {
     pub(in crate::machine) fn predicted_position(
         &self,
         queue_key: QueueKey,
-        wanted: &[WantedLock],
+        claimed: &[WantedLock],
         any: bool,
     ) -> u64 {
-        let before = wanted.iter().map(|wanted| {
-            let last = self.last_entry_before(queue_key, *wanted);
+        let before = claimed.iter().map(|claimed| {
+            let last = self.last_entry_before(queue_key, *claimed);
             last.map_or(0, |at| u64::from(self.queues.rank(at)) + 1)
         });
         position_behind(before, any)

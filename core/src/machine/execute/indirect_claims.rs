@@ -96,11 +96,11 @@ impl Machine {
     /// it. The refusal is `Outdated` if the search for a channel is unfinished.
     pub(in crate::machine) fn resolve_indirect(
         &self,
-        (zone, asked): (ZoneId, &LockSet),
+        (zone, requested): (ZoneId, &LockSet),
         (queue_key, stands): (QueueKey, Option<&[u8]>),
         search: &mut ChannelSearch,
     ) -> Result<ResolvedLocks, Refusal> {
-        let own = asked.last();
+        let own = requested.last();
         let permits = (own.mode == Mode::Shared).then(|| own.key.permits());
         let Some(n) = permits.flatten() else {
             let is_next = self.is_free_for(zone, queue_key, own);
@@ -118,7 +118,7 @@ impl Machine {
         if let Some(small) = parts.iter().find(|part| n > part.mode.to_numbers().2) {
             return Err(self.limit_full_refusal(zone, queue_key, small));
         }
-        for part in asked.iter() {
+        for part in requested.iter() {
             let mut part = part.clone();
             if let Some(lock) = self.locks.find(zone, part.key.as_bytes()) {
                 if stands.is_some() {
@@ -155,7 +155,7 @@ impl Machine {
     pub(in crate::machine) fn plan_indirect(
         &self,
         (command, acquire): (&Command, &Acquire),
-        (asked, queue_key): (&LockSet, QueueKey),
+        (requested, queue_key): (&LockSet, QueueKey),
         search: &mut ChannelSearch,
     ) -> Result<ResolvedLocks, Refusal> {
         let zone = command.zone;
@@ -163,7 +163,7 @@ impl Machine {
             return Err(Refusal::ZoneClosed);
         }
         self.check_taints(zone, &acquire.parts, &acquire.tolerates)?;
-        let resolved = self.resolve_indirect((zone, asked), (queue_key, None), search)?;
+        let resolved = self.resolve_indirect((zone, requested), (queue_key, None), search)?;
         let exceeded = match &resolved {
             ResolvedLocks::Free { parts, .. } => self.exceeded_zone_limit(zone, parts.len(), true),
             ResolvedLocks::Blocked(part) if acquire.wait_ms == 0 => {
@@ -177,7 +177,7 @@ impl Machine {
                 too_many.or_else(|| self.exceeded_zone_limit(zone, 1, false))
             }
         };
-        exceeded.map_or(Ok(()), |what| Err(Refusal::Quota { what }))?;
+        exceeded.map_or(Ok(()), |quota| Err(Refusal::Quota { what: quota }))?;
         if let Some(allowance) = self.user_allowance(zone, &command.principal) {
             allowance.check(&acquire.parts, acquire.quota_lock_count())?;
         }
@@ -192,34 +192,34 @@ impl Machine {
         acquire: &Acquire,
         from: RequestSource,
     ) -> Result<(Answer, Option<RequestOutcome>), Refusal> {
-        let (zone, asked) = (command.zone, acquire.requested_locks());
+        let (zone, requested) = (command.zone, acquire.requested_locks());
         let queue_key = QueueKey::for_claim(self.stamp, acquire.priority, origin.ticket_id());
-        let own = (zone, &asked.last().key);
-        let (judged, passed) = self.run_channel_search(own, |machine, search| {
-            machine.plan_indirect((command, acquire), (&asked, queue_key), search)
+        let own = (zone, &requested.last().key);
+        let (plan, passed) = self.run_channel_search(own, |machine, search| {
+            machine.plan_indirect((command, acquire), (&requested, queue_key), search)
         });
         self.budget.spend_visits(passed);
-        let resolved = self.check_deferred_claims(own, queue_key, judged)?;
+        let resolved = self.check_deferred_claims(own, queue_key, plan)?;
         let holder = self.holder_name_to_store(command, acquire, from.session());
         let mut options = self.grant_options_for(command, acquire, holder);
         Ok(match resolved {
             ResolvedLocks::Free { parts, turn } => {
                 turn.iter()
                     .for_each(|it| self.items.advance_round_robin(zone, it));
-                let wanted = self.ensure_lock_records(zone, &parts);
-                let grant = self.grant_at_once(&wanted, options, (command, from));
+                let claimed = self.ensure_lock_records(zone, &parts);
+                let grant = self.grant_at_once(&claimed, options, (command, from));
                 self.granted_answer(grant, client_visible_locks(parts))
             }
             ResolvedLocks::Blocked(part) => {
-                let wanted = self.ensure_lock_records(zone, &[part]);
+                let claimed = self.ensure_lock_records(zone, &[part]);
                 // The command's bytes would keep its whole entry in memory.
                 let copy = |part: &Part| Part {
                     key: Key::copied(part.key.as_bytes()),
                     mode: part.mode,
                 };
-                options.asked = Some(Box::new(LockSet::from_sorted(asked.iter().map(copy))));
+                options.asked = Some(Box::new(LockSet::from_sorted(requested.iter().map(copy))));
                 let (ticket, action) = ((origin.ticket_id(), zone), TicketAction::Take(options));
-                self.enqueue(&wanted, ticket, acquire.wait_ms, action, from)
+                self.enqueue(&claimed, ticket, acquire.wait_ms, action, from)
             }
         })
     }
@@ -231,15 +231,15 @@ impl Machine {
         queue_key: QueueKey,
         mut search: ChannelSearch,
     ) -> Result<DryRun, Refusal> {
-        let asked = acquire.requested_locks();
-        let resolved = self.plan_indirect((command, acquire), (&asked, queue_key), &mut search);
+        let requested = acquire.requested_locks();
+        let resolved = self.plan_indirect((command, acquire), (&requested, queue_key), &mut search);
         Ok(match resolved? {
             ResolvedLocks::Free { parts, .. } => DryRun::Get(client_visible_locks(parts)),
             ResolvedLocks::Blocked(part) => {
                 let lock = self.locks.find(command.zone, part.key.as_bytes());
-                let wanted = lock.map(|lock| WantedLock::new(lock, part.mode));
+                let claimed = lock.map(|lock| WantedLock::new(lock, part.mode));
                 DryRun::Wait {
-                    position: self.predicted_position(queue_key, wanted.as_slice(), false),
+                    position: self.predicted_position(queue_key, claimed.as_slice(), false),
                     by: self
                         .blocked_refusal(command.zone, queue_key, &part)
                         .into_holders(),
@@ -260,8 +260,8 @@ impl Machine {
             KeyKind::Counter => self.limit_full_refusal(zone, queue_key, part),
             KeyKind::Plain | KeyKind::Channel | KeyKind::Limited => {
                 let lock = self.locks.find(zone, part.key.as_bytes());
-                let wanted = lock.map(|lock| WantedLock::new(lock, part.mode));
-                let by = self.blockers(queue_key, None, wanted.into_iter());
+                let claimed = lock.map(|lock| WantedLock::new(lock, part.mode));
+                let by = self.blockers(queue_key, None, claimed.into_iter());
                 Refusal::Held { by }
             }
         }
@@ -273,7 +273,7 @@ impl Machine {
         zone: ZoneId,
         parts: &[Part],
     ) -> Vec<WantedLock> {
-        let wanted = parts.iter().map(|part| {
+        let claimed = parts.iter().map(|part| {
             let found = self.locks.find(zone, part.key.as_bytes());
             if found.is_none() && part.mode == Mode::Exclusive {
                 self.workers.insert(zone, part.key.as_bytes());
@@ -287,33 +287,33 @@ impl Machine {
             }
             WantedLock::new(lock, part.mode)
         });
-        wanted.collect()
+        claimed.collect()
     }
 
     /// The locks of a waiting indirect claim, as things are.
     pub(in crate::machine) fn resolve_ticket(
         &self,
-        (ticket, asked): (&Ticket, &LockSet),
+        (ticket, requested): (&Ticket, &LockSet),
         search: &mut ChannelSearch,
     ) -> Result<ResolvedLocks, Refusal> {
         let stands = self.wanted_locks(ticket).next();
-        let stands = stands.map(|wanted| &*self.locks.at(wanted.lock).key);
-        self.resolve_indirect((ticket.zone, asked), (ticket.queue_key(), stands), search)
+        let stands = stands.map(|claimed| &*self.locks.at(claimed.lock).key);
+        self.resolve_indirect((ticket.zone, requested), (ticket.queue_key(), stands), search)
     }
 
     /// The locks of an indirect claim that is first in its queue. `None` if that is left to a later entry.
     fn resolve_queue_head(
         &mut self,
         queue: Ref<WaitQueue>,
-        (at, asked): (Ref<Ticket>, &LockSet),
+        (at, requested): (Ref<Ticket>, &LockSet),
     ) -> Option<Result<ResolvedLocks, Refusal>> {
         // An unfinished search uses none of the entry's keys, which are also for what is due.
-        let may_resume = asked.is_for_item() && self.has_search_cache();
+        let may_resume = requested.is_for_item() && self.has_search_cache();
         let is_left = if may_resume {
             self.queues.at(queue).in_work
         } else {
             // Each command may serve one claim, but not each may search a whole queue.
-            let may_search = !asked.is_for_item() || self.budget.can_skip_channels();
+            let may_search = !requested.is_for_item() || self.budget.can_skip_channels();
             !self.try_spend_on_ticket(at, false) || !may_search
         };
         if is_left {
@@ -322,8 +322,8 @@ impl Machine {
         }
         let zone = self.tickets.at(at).zone;
         let (resolved, passed) = self
-            .run_channel_search((zone, &asked.last().key), |machine, search| {
-                machine.resolve_ticket((machine.tickets.at(at), asked), search)
+            .run_channel_search((zone, &requested.last().key), |machine, search| {
+                machine.resolve_ticket((machine.tickets.at(at), requested), search)
             });
         self.budget.spend_channels(passed);
         if matches!(resolved, Err(Refusal::Outdated)) {
@@ -342,15 +342,15 @@ impl Machine {
     pub(in crate::machine) fn serve_indirect(
         &mut self,
         queue: Ref<WaitQueue>,
-        (at, asked): (Ref<Ticket>, &LockSet),
+        (at, requested): (Ref<Ticket>, &LockSet),
         events: &mut Vec<Event>,
     ) {
         let (zone, turn) = (self.tickets.at(at).zone, self.tickets.at(at).queue_key());
         let lock = self.queues.at(queue).lock;
-        self.serve_or_requeue(queue, (at, asked), events);
+        self.serve_or_requeue(queue, (at, requested), events);
         // The next claim goes before the marked workers, which would skip the channels of its counter.
         let has_workers = self.has_search_cache() && self.workers.count_in(zone) > 0;
-        if has_workers && !asked.is_for_item() && self.first_queue_key_at(lock) != Some(turn) {
+        if has_workers && !requested.is_for_item() && self.first_queue_key_at(lock) != Some(turn) {
             self.woken.push_front(lock);
         }
     }
@@ -358,11 +358,11 @@ impl Machine {
     fn serve_or_requeue(
         &mut self,
         queue: Ref<WaitQueue>,
-        (at, asked): (Ref<Ticket>, &LockSet),
+        (at, requested): (Ref<Ticket>, &LockSet),
         events: &mut Vec<Event>,
     ) {
         let (zone, queue_key) = (self.tickets.at(at).zone, self.tickets.at(at).queue_key());
-        let Some(resolved) = self.resolve_queue_head(queue, (at, asked)) else {
+        let Some(resolved) = self.resolve_queue_head(queue, (at, requested)) else {
             return;
         };
         let (parts, turn) = match resolved {
@@ -384,8 +384,8 @@ impl Machine {
         // The claim counts as one lock already.
         let exceeded =
             (parts.len() > 1).then(|| self.exceeded_zone_limit(zone, parts.len() - 1, true));
-        if let Some(what) = exceeded.flatten() {
-            return self.refuse_ticket(at, Refusal::Quota { what }, events);
+        if let Some(quota) = exceeded.flatten() {
+            return self.refuse_ticket(at, Refusal::Quota { what: quota }, events);
         }
         let needs_no_offer = self.can_skip_offer(at);
         if needs_no_offer || self.pass_over_unless_present(at, events) {
@@ -409,7 +409,7 @@ impl Machine {
         let ticket = self.tickets.at(at);
         let zone = ticket.zone;
         let present = self.wanted_locks(ticket);
-        let present = present.map(|wanted| &*self.locks.at(wanted.lock).key);
+        let present = present.map(|claimed| &*self.locks.at(claimed.lock).key);
         if present.eq(parts.iter().map(|part| part.key.as_bytes())) {
             return drop(self.ensure_lock_records(zone, parts));
         }
@@ -417,8 +417,8 @@ impl Machine {
         while let Some(entry) = next {
             next = self.remove_queue_entry(entry, false, zone);
         }
-        for wanted in self.ensure_lock_records(zone, parts).into_iter().rev() {
-            next = Some(self.add_queue_entry(at, wanted, next));
+        for claimed in self.ensure_lock_records(zone, parts).into_iter().rev() {
+            next = Some(self.add_queue_entry(at, claimed, next));
         }
         self.tickets.update(at, |ticket| ticket.entries = next);
     }

@@ -87,12 +87,12 @@ impl Machine {
                 self.remove_expired_of_lock(lock, events);
             }
         }
-        let is_kept = |key: &&Key| {
+        let has_blocker = |key: &&Key| {
             let lock = self.locks.find(command.zone, key.as_bytes());
             lock.is_some_and(|at| self.has_expired_blocker(self.locks.at(at)))
         };
         let is_blocked =
-            || keys.iter().any(is_kept) && is_refused_by_holders(&self.dry_run(command));
+            || keys.iter().any(has_blocker) && is_refused_by_holders(&self.dry_run(command));
         if self.has_expiry_backlog_in(command.zone) && (self.is_over_quota(command) || is_blocked())
         {
             return Err(Refusal::Outdated);
@@ -149,14 +149,14 @@ impl Machine {
     ) -> bool {
         let keys = self.touched_key_count(ticket);
         if overdue {
-            let has_room = self.budget.overdue_left() > 0;
+            let has_budget = self.budget.overdue_left() > 0;
             self.budget.spend_overdue(keys);
-            has_room
+            has_budget
         } else {
             // A turn that has used its share must not take from the shares of others.
-            let has_room = !self.budget.is_used_up();
-            self.budget.spend_keys(if has_room { keys } else { 0 });
-            has_room
+            let has_budget = !self.budget.is_used_up();
+            self.budget.spend_keys(if has_budget { keys } else { 0 });
+            has_budget
         }
     }
 
@@ -201,9 +201,9 @@ impl Machine {
     /// The expired holders that have not been removed yet.
     fn expired_holders(&self, lock: &Lock) -> impl Iterator<Item = Ref<Grant>> {
         let holders = self.grants.holders(lock);
-        let judged = holders.map(|(grant, hold)| (hold.grant, self.is_grant_alive(grant)));
+        let liveness = holders.map(|(grant, hold)| (hold.grant, self.is_grant_alive(grant)));
         let mut passed = 0;
-        let sought = judged.take_while(move |(_, is_alive)| {
+        let sought = liveness.take_while(move |(_, is_alive)| {
             passed += usize::from(*is_alive);
             passed <= LIVE_SKIPPED_MAX
         });

@@ -57,24 +57,24 @@ impl Machine {
     }
 
     fn audit_metadata(&self) -> AuditResult {
-        for (_, card) in self.metadata.iter() {
+        for (_, metadata) in self.metadata.iter() {
             ensure(
-                card.version < LogPosition::first_after(self.applied).version(),
+                metadata.version < LogPosition::first_after(self.applied).version(),
                 "what is written was written by an applied slot",
             )?;
             ensure(
-                card.is_blank() == (card.version == Version::default()),
+                metadata.is_blank() == (metadata.version == Version::default()),
                 "what is written has a version, and nothing else",
             )?;
             ensure(
-                !card.is_blank() || card.gate > Fence::default(),
+                !metadata.is_blank() || metadata.gate > Fence::default(),
                 "a lock without data and gate has no record for them",
             )?;
-            let given = self.zones.get(&card.zone).map(|zone| zone.fence);
-            let is_in_a_name = card.fence > Fence::default();
+            let highest = self.zones.get(&metadata.zone).map(|zone| zone.fence);
+            let is_in_a_name = metadata.fence > Fence::default();
             ensure(
-                Some(card.fence.max(card.gate)) <= given
-                    && !(is_in_a_name && card.value.is_empty()),
+                Some(metadata.fence.max(metadata.gate)) <= highest
+                    && !(is_in_a_name && metadata.value.is_empty()),
                 "a value is written under a fence that was given, and none else passes the gate",
             )?;
         }
@@ -131,19 +131,19 @@ impl Machine {
         }
         let by_grant = self.grants.iter().filter_map(|(_, grant)| {
             let request = self.requests.at(grant.request?);
-            let told =
+            let is_linked =
                 matches!(request.outcome, RequestOutcome::Granted { fence, .. } if fence == grant.fence);
-            Some(told && request.forget_at == ClusterTime::MAX && request.zone == grant.zone)
+            Some(is_linked && request.forget_at == ClusterTime::MAX && request.zone == grant.zone)
         });
         let by_ticket = self.tickets.iter().filter_map(|(at, ticket)| {
             let request = self.requests.at(ticket.request()?);
-            let told = matches!(request.outcome, RequestOutcome::Waits(waits) if waits == at);
-            Some(told && request.zone == ticket.zone)
+            let is_linked = matches!(request.outcome, RequestOutcome::Waits(waits) if waits == at);
+            Some(is_linked && request.zone == ticket.zone)
         });
         let mut named = 0;
-        for told in by_grant.chain(by_ticket) {
+        for is_linked in by_grant.chain(by_ticket) {
             ensure(
-                told,
+                is_linked,
                 "a grant or ticket is what its request was answered with",
             )?;
             named += 1;

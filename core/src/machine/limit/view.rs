@@ -89,9 +89,9 @@ impl Machine {
                 self.add_counter_usage(&mut view, at);
                 let holders = self.grants.holders(self.locks.at(at));
                 let holders = holders.filter(|(grant, _)| self.is_grant_alive(grant));
-                let shown =
+                let blockers =
                     holders.map(|(grant, hold)| self.hold_as_blocker(grant, hold, self.stamp));
-                view.holders = shown.take(HOLDERS_SHOWN_MAX / 4).collect();
+                view.holders = blockers.take(HOLDERS_SHOWN_MAX / 4).collect();
             }
             view
         });

@@ -24,9 +24,9 @@ use alloc::vec::Vec;
 use core::mem::take;
 
 impl Ticket {
-    fn set_wants_any(&mut self, wants: bool) {
+    fn set_wants_any(&mut self, is_any_of: bool) {
         if let TicketAction::Take(options) = &mut self.action {
-            options.any = wants;
+            options.any = is_any_of;
         }
     }
 }
@@ -86,7 +86,7 @@ impl Machine {
         let ticket = self.tickets.at(at);
         if ticket.wants_any() {
             let queue_key = ticket.queue_key();
-            let is_free = |wanted: &WantedLock| self.can_take_now(queue_key, *wanted);
+            let is_free = |claimed: &WantedLock| self.can_take_now(queue_key, *claimed);
             let Some(free) = self.wanted_locks(ticket).find(is_free) else {
                 panic!("a claim for any is served when one of its locks is free");
             };
@@ -110,8 +110,8 @@ impl Machine {
         let is_of = |entry: &QueueEntry| self.queues.at(entry.queue).lock == lock;
         let entries: Vec<(Ref<QueueEntry>, bool)> =
             entries.map(|(at, entry)| (at, is_of(entry))).collect();
-        for (entry, is_kept) in entries {
-            if is_kept {
+        for (entry, is_chosen) in entries {
+            if is_chosen {
                 self.queues.set_next_of_claim(entry, None);
                 self.tickets
                     .update(at, |ticket| ticket.entries = Some(entry));
@@ -135,7 +135,7 @@ impl Machine {
         let others = callers.map_or_else(Vec::new, |callers| take(&mut callers.others));
         let before = self.queues.entries_of(self.tickets.at(at));
         let mut entries: Vec<Ref<QueueEntry>> = before.map(|(at, _)| at).collect();
-        let kept = entries.len();
+        let old_len = entries.len();
         for part in others {
             let found = self.locks.find(zone, part.key.as_bytes());
             let is_open = found.is_none_or(|lock| self.check_sharing(lock, part.mode).is_ok());
@@ -144,12 +144,12 @@ impl Machine {
                 entries.push(self.add_queue_entry(at, WantedLock::new(lock, part.mode), None));
             }
         }
-        if entries.len() == kept {
+        if entries.len() == old_len {
             return;
         }
         let lock_at = |at: Ref<QueueEntry>| self.queues.at(self.queues.entry(at).queue).lock;
         let queues_again: Vec<Ref<Lock>> =
-            entries.iter().skip(kept).map(|at| lock_at(*at)).collect();
+            entries.iter().skip(old_len).map(|at| lock_at(*at)).collect();
         let key = |at: &Ref<QueueEntry>| &self.locks.at(lock_at(*at)).key;
         entries.sort_by(|one, other| key(one).cmp(key(other)));
         let mut next = None;

@@ -54,9 +54,9 @@ impl Machine {
         self.end_expired_conversion(zone, convert, events);
         let queue_key = QueueKey::for_conversion(self.stamp, origin.ticket_id());
         let mut visits = self.limits.deadlock_visits;
-        let judged = self.plan_conversion((zone, convert), queue_key, from.session(), &mut visits);
+        let plan = self.plan_conversion((zone, convert), queue_key, from.session(), &mut visits);
         self.spend_deadlock_visits(visits);
-        let (grant, changes, course) = judged?;
+        let (grant, changes, course) = plan?;
         Ok(match course {
             ConversionStep::Less => (self.downgrade_grant(grant, &changes, events), None),
             ConversionStep::More => {
@@ -101,12 +101,12 @@ impl Machine {
         }
         if let Some(by) = changes
             .iter()
-            .find_map(|wanted| self.conflicting_conversion(*wanted))
+            .find_map(|change| self.conflicting_conversion(*change))
         {
             return Err(Refusal::UpgradeDeadlock { by });
         }
-        if let Some(what) = self.exceeded_zone_limit(zone, changes.len(), false) {
-            return Err(Refusal::Quota { what });
+        if let Some(quota) = self.exceeded_zone_limit(zone, changes.len(), false) {
+            return Err(Refusal::Quota { what: quota });
         }
         let new_claim = NewClaim {
             queue_key,
@@ -158,7 +158,7 @@ impl Machine {
                 old: Some(old),
             });
         }
-        changes.retain(|wanted| Some(wanted.packed_mode) != wanted.old);
+        changes.retain(|change| Some(change.packed_mode) != change.old);
         Ok((grant, changes))
     }
 
@@ -174,13 +174,13 @@ impl Machine {
         changes: &[WantedLock],
         events: &mut Vec<Event>,
     ) -> Answer {
-        let is_changed = |lock| changes.iter().any(|wanted| wanted.lock == lock);
+        let is_changed = |lock| changes.iter().any(|claimed| claimed.lock == lock);
         let mut next = self.grants.at(at).holds;
         while let Some(hold_at) = next {
             let hold = self.grants.hold(hold_at);
             let lock = hold.lock;
             next = hold.next;
-            if let Some(change) = changes.iter().find(|wanted| wanted.lock == lock) {
+            if let Some(change) = changes.iter().find(|claimed| claimed.lock == lock) {
                 self.grants
                     .set_mode(hold_at, change.packed_mode, &mut self.locks);
                 self.woken.push_back(lock);
@@ -203,15 +203,15 @@ impl Machine {
         events: &mut Vec<Event>,
     ) -> Ref<Grant> {
         let grant = self.grants.at(old);
-        let wanted = self.grants.holds_of(grant).map(|(_, hold)| {
-            let change = changes.iter().find(|wanted| wanted.lock == hold.lock);
+        let claimed = self.grants.holds_of(grant).map(|(_, hold)| {
+            let change = changes.iter().find(|claimed| claimed.lock == hold.lock);
             WantedLock {
                 lock: hold.lock,
-                packed_mode: change.map_or(hold.packed_mode, |wanted| wanted.packed_mode),
+                packed_mode: change.map_or(hold.packed_mode, |claimed| claimed.packed_mode),
                 old: None,
             }
         });
-        let wanted: Vec<WantedLock> = wanted.collect();
+        let claimed: Vec<WantedLock> = claimed.collect();
         let terms = GrantTerms {
             zone: grant.zone,
             options: GrantOptions {
@@ -230,13 +230,13 @@ impl Machine {
         };
         self.record_grant_event(old, LockEventKind::Replaced, None);
         self.end_grant(old, events);
-        self.create_grant(&wanted, terms)
+        self.create_grant(&claimed, terms)
     }
 
     /// The waiting conversion that needs what this new one holds. The new one would have to wait
     /// behind it and keep that.
-    fn conflicting_conversion(&self, wanted: WantedLock) -> Option<Vec<Blocker>> {
-        let (lock, old) = (self.locks.at(wanted.lock), wanted.old?);
+    fn conflicting_conversion(&self, claimed: WantedLock) -> Option<Vec<Blocker>> {
+        let (lock, old) = (self.locks.at(claimed.lock), claimed.old?);
         let queue = self.queues.at(lock.queue?);
         let front = self.queues.entry(self.first_waiting_conversion(queue)?);
         if let Some(n) = old.permits() {
@@ -302,8 +302,8 @@ impl Machine {
             .at(entry.ticket)
             .converted_grant()
             .zip(entry.old);
-        let shown = held.map(|(at, old)| self.holder_as_blocker(self.grants.at(at), lock, old));
-        shown.into_iter().collect()
+        let blockers = held.map(|(at, old)| self.holder_as_blocker(self.grants.at(at), lock, old));
+        blockers.into_iter().collect()
     }
 }
 

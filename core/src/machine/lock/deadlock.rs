@@ -95,8 +95,8 @@ impl DeadlockSearch<'_> {
         if new_claim.queue_key >= edge.queue_key || lets_in {
             return None;
         }
-        let mut wanted = new_claim.wanted.iter().copied();
-        wanted.find(|wanted| wanted.lock == edge.wanted.lock)
+        let mut claimed = new_claim.wanted.iter().copied();
+        claimed.find(|claimed| claimed.lock == edge.wanted.lock)
     }
 
     /// The path to the last step. Of a long one only the beginning and the end are kept.
@@ -175,11 +175,11 @@ impl Machine {
 
     fn search_cycle(&self, search: &mut DeadlockSearch<'_>) -> Result<(), Refusal> {
         let new_claim = search.new_claim;
-        for wanted in new_claim.wanted.iter().copied() {
+        for claimed in new_claim.wanted.iter().copied() {
             let edge = WaitEdge {
                 queue_key: new_claim.queue_key,
-                wanted,
-                before: self.last_entry_before(new_claim.queue_key, wanted),
+                wanted: claimed,
+                before: self.last_entry_before(new_claim.queue_key, claimed),
                 passed: new_claim.session.filter(|_| new_claim.reentrant),
                 converts: new_claim.converts,
                 from: None,
@@ -234,14 +234,14 @@ impl Machine {
         if ticket.offered || ticket.can_switch_locks() || !self.is_ticket_alive(ticket) {
             return Ok(());
         }
-        for ((at, _), wanted) in self
+        for ((at, _), claimed) in self
             .queues
             .entries_of(ticket)
             .zip(self.wanted_locks(ticket))
         {
             let edge = WaitEdge {
                 queue_key: ticket.queue_key(),
-                wanted,
+                wanted: claimed,
                 before: self.queues.previous_entry(at),
                 passed: ticket.session().filter(|_| ticket.is_reentrant()),
                 converts: ticket.converted_grant(),
@@ -255,14 +255,14 @@ impl Machine {
     /// Follows the waits of one lock of a claim: for its holders, and for the nearest claim before
     /// it.
     fn follow_edge(&self, edge: WaitEdge, search: &mut DeadlockSearch<'_>) -> Result<(), Refusal> {
-        let WaitEdge { wanted, from, .. } = edge;
-        if wanted.packed_mode.permits().is_some() {
+        let WaitEdge { wanted: claimed, from, .. } = edge;
+        if claimed.packed_mode.permits().is_some() {
             return Ok(());
         }
-        let lock = self.locks.at(wanted.lock);
+        let lock = self.locks.at(claimed.lock);
         for (grant, hold) in self.grants.holders(lock) {
             search.count_visit()?;
-            let stands = !are_compatible(hold.packed_mode, wanted.packed_mode)
+            let stands = !are_compatible(hold.packed_mode, claimed.packed_mode)
                 && Some(hold.grant) != edge.converts
                 && self.is_grant_alive(grant);
             let session = grant.session().filter(|_| stands);
@@ -271,7 +271,7 @@ impl Machine {
             };
             search.push_step(SearchStep {
                 target: WaitTarget::Session(session),
-                shown: self.holder_as_blocker(grant, wanted.lock, hold.packed_mode),
+                shown: self.holder_as_blocker(grant, claimed.lock, hold.packed_mode),
                 from,
             });
         }
@@ -286,7 +286,7 @@ impl Machine {
 
     /// Follows the wait for the nearest live claim before this one in the queue.
     fn follow_queue(&self, edge: WaitEdge, search: &mut DeadlockSearch<'_>) -> Result<(), Refusal> {
-        let WaitEdge { wanted, from, .. } = edge;
+        let WaitEdge { wanted: claimed, from, .. } = edge;
         let new_claim = search.overtaking_request(&edge);
         let mut nearest = edge.before;
         loop {
@@ -315,13 +315,13 @@ impl Machine {
             if self.is_ticket_alive(ticket) && !is_passed && !ticket.wants_any() {
                 // When that claim is served, its session holds the lock, and may do nothing while
                 // it waits elsewhere.
-                let stays = !are_compatible(entry.packed_mode, wanted.packed_mode);
+                let stays = !are_compatible(entry.packed_mode, claimed.packed_mode);
                 let blocks = session.filter(|at| stays && !self.sessions.at(*at).threads);
                 search.push_step(SearchStep {
                     target: blocks.map_or(WaitTarget::Ticket(entry.ticket), WaitTarget::Session),
                     shown: self.waiter_as_blocker(
                         self.waiter_name(ticket),
-                        wanted.lock,
+                        claimed.lock,
                         entry.packed_mode,
                     ),
                     from,
@@ -342,8 +342,8 @@ impl Machine {
 
     /// Whether a claim already waits that would go behind the new one.
     fn overtakes_waiters(&self, new_claim: &NewClaim<'_>) -> bool {
-        new_claim.wanted.iter().any(|wanted| {
-            let last = self.queues.last(self.locks.at(wanted.lock));
+        new_claim.wanted.iter().any(|claimed| {
+            let last = self.queues.last(self.locks.at(claimed.lock));
             last.is_some_and(|last| new_claim.queue_key < self.queue_key_at(last))
         })
     }
@@ -352,9 +352,9 @@ impl Machine {
     pub(in crate::machine) fn last_entry_before(
         &self,
         queue_key: QueueKey,
-        wanted: WantedLock,
+        claimed: WantedLock,
     ) -> Option<Ref<QueueEntry>> {
-        let queue = self.queues.at(self.locks.at(wanted.lock).queue?);
+        let queue = self.queues.at(self.locks.at(claimed.lock).queue?);
         let is_before = |entry: &QueueEntry| self.tickets.at(entry.ticket).queue_key() < queue_key;
         queue_tree::last_where(self.queues.entries(), queue.entries, is_before)
     }

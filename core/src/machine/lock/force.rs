@@ -74,8 +74,8 @@ impl Machine {
             .map(|after_ms| self.revocation_deadline(at, after_ms));
         let until = until.transpose()?;
         if self.is_taken_list_full(at) {
-            let what = Limited::Taken;
-            return Err(Refusal::Quota { what });
+            let quota = Limited::Taken;
+            return Err(Refusal::Quota { what: quota });
         }
         Ok((at, until))
     }
@@ -131,9 +131,9 @@ impl Machine {
     fn holders_as_blockers(&self, lock: &Lock) -> Vec<Blocker> {
         let holders = self.grants.holders(lock).take(BLOCKERS_SOUGHT_MAX);
         let alive = holders.filter(|(grant, _)| self.is_grant_alive(grant));
-        let shown = alive.take(BLOCKERS_SHOWN_MAX);
-        let shown = shown.map(|(grant, hold)| self.hold_as_blocker(grant, hold, self.stamp));
-        shown.collect()
+        let blockers = alive.take(BLOCKERS_SHOWN_MAX);
+        let blockers = blockers.map(|(grant, hold)| self.hold_as_blocker(grant, hold, self.stamp));
+        blockers.collect()
     }
 }
 

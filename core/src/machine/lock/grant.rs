@@ -125,10 +125,10 @@ impl Machine {
         Some(self.grace.effective_deadline(deadline))
     }
 
-    /// Makes a grant of locks that are free for it. `wanted` is in the order of their keys.
+    /// Makes a grant of locks that are free for it. `claimed` is in the order of their keys.
     pub(in crate::machine) fn create_grant(
         &mut self,
-        wanted: &[WantedLock],
+        claimed: &[WantedLock],
         terms: GrantTerms,
     ) -> Ref<Grant> {
         let zone_state = self.zones.entry(terms.zone).or_default();
@@ -154,7 +154,7 @@ impl Machine {
         };
         let inserted = self.grants.insert(grant, &mut self.sessions);
         assert!(inserted == at, "a record has the name that was foretold");
-        for (lock, packed_mode) in wanted.iter().rev().map(|it| (it.lock, it.packed_mode)) {
+        for (lock, packed_mode) in claimed.iter().rev().map(|it| (it.lock, it.packed_mode)) {
             let is_its_own = terms.is_reserved && packed_mode.permits().is_some();
             assert!(
                 is_its_own || self.can_admit(self.locks.at(lock), packed_mode, None),
@@ -264,19 +264,19 @@ impl Machine {
         &self,
         queue_key: QueueKey,
         converts: Option<Ref<Grant>>,
-        wanted: impl Iterator<Item = WantedLock>,
+        claimed: impl Iterator<Item = WantedLock>,
     ) -> Vec<Blocker> {
-        let mut shown: Vec<Blocker> = Vec::new();
-        let held = wanted.filter(|wanted| !self.can_take_now(queue_key, *wanted));
-        let sought = held.flat_map(|wanted| self.grants.holders(self.locks.at(wanted.lock)));
+        let mut blockers: Vec<Blocker> = Vec::new();
+        let held = claimed.filter(|claimed| !self.can_take_now(queue_key, *claimed));
+        let sought = held.flat_map(|claimed| self.grants.holders(self.locks.at(claimed.lock)));
         let others = sought.filter(|(_, hold)| Some(hold.grant) != converts);
         for (grant, hold) in others.take(BLOCKERS_SOUGHT_MAX) {
-            let is_shown = shown.iter().any(|other| other.fence == grant.fence);
-            if shown.len() < BLOCKERS_SHOWN_MAX && !is_shown && self.is_grant_alive(grant) {
-                shown.push(self.hold_as_blocker(grant, hold, self.stamp));
+            let is_listed = blockers.iter().any(|other| other.fence == grant.fence);
+            if blockers.len() < BLOCKERS_SHOWN_MAX && !is_listed && self.is_grant_alive(grant) {
+                blockers.push(self.hold_as_blocker(grant, hold, self.stamp));
             }
         }
-        shown
+        blockers
     }
 
     /// A holder, or a former holder whose lock delay blocks others, as refusals show it.
@@ -329,10 +329,10 @@ impl Machine {
     }
 
     /// Whether a new or a waiting claim could get this lock at once.
-    pub(in crate::machine) fn can_take_now(&self, queue_key: QueueKey, wanted: WantedLock) -> bool {
-        let lock = self.locks.at(wanted.lock);
-        self.is_in_front(queue_key, wanted.lock)
-            && self.can_admit(lock, wanted.packed_mode, wanted.old)
+    pub(in crate::machine) fn can_take_now(&self, queue_key: QueueKey, claimed: WantedLock) -> bool {
+        let lock = self.locks.at(claimed.lock);
+        self.is_in_front(queue_key, claimed.lock)
+            && self.can_admit(lock, claimed.packed_mode, claimed.old)
     }
 
     /// The holder's name to show.

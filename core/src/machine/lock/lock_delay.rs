@@ -56,8 +56,8 @@ impl Machine {
         }
         let session = self.sessions.at(session);
         let taken = session.taken.iter();
-        let wanted_back = taken.filter_map(|fence| self.grant_by_fence(session.zone, *fence));
-        let overdue = wanted_back.filter(|at| !self.is_grant_alive(self.grants.at(*at)));
+        let revoked = taken.filter_map(|fence| self.grant_by_fence(session.zone, *fence));
+        let overdue = revoked.filter(|at| !self.is_grant_alive(self.grants.at(*at)));
         let overdue: Vec<Ref<Grant>> = overdue.collect();
         for grant in overdue {
             self.lose_grant(grant, events);

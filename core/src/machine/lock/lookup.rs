@@ -42,8 +42,8 @@ impl Machine {
                 let held = grants.flat_map(|grant| self.visible_keys_held(grant));
                 let with_claims = found == LockOwnerRef::Session(id);
                 let tickets = self.tickets.in_session(session).take_while(|_| with_claims);
-                let wanted = tickets.flat_map(|ticket| self.keys_requested(ticket));
-                held.chain(wanted).find(is_other)
+                let requested = tickets.flat_map(|ticket| self.keys_requested(ticket));
+                held.chain(requested).find(is_other)
             }
         };
         other.map(Key::copied)
@@ -86,14 +86,14 @@ impl Machine {
         &'a self,
         ticket: &'a Ticket,
     ) -> impl Iterator<Item = &'a [u8]> {
-        let asked = ticket
+        let requested = ticket
             .requested_locks()
             .into_iter()
             .flat_map(|parts| parts.iter());
-        let wanted = self
+        let claimed = self
             .wanted_locks(ticket)
             .filter(|_| ticket.requested_locks().is_none());
-        let wanted = wanted.map(|wanted| &*self.locks.at(wanted.lock).key);
-        asked.map(|part| part.key.as_bytes()).chain(wanted)
+        let claimed = claimed.map(|claimed| &*self.locks.at(claimed.lock).key);
+        requested.map(|part| part.key.as_bytes()).chain(claimed)
     }
 }

@@ -112,9 +112,9 @@ impl Machine {
         let Some(value) = parts.value() else {
             return Ok(());
         };
-        let mut card = self.metadata_or_blank(zone, parts.first().key.as_bytes());
-        card.value = (**value).into();
-        self.check_metadata_quota(card).map(drop)
+        let mut metadata = self.metadata_or_blank(zone, parts.first().key.as_bytes());
+        metadata.value = (**value).into();
+        self.check_metadata_quota(metadata).map(drop)
     }
 
     /// Writes the value of a claim on the first lock of its new grant, unless the zone has run out of
@@ -151,11 +151,11 @@ impl Machine {
             return Ok(());
         }
         let keys = parts.iter().map(|part| part.key.as_bytes());
-        let cards = keys.filter_map(|key| self.metadata.get(zone, key));
-        let mut tainted = cards.filter(|card| !by.tolerate(&card.taints));
+        let records = keys.filter_map(|key| self.metadata.get(zone, key));
+        let mut tainted = records.filter(|metadata| !by.tolerate(&metadata.taints));
         let taints = tainted
             .next()
-            .map(|card| Tags::from_canonical(&card.taints));
+            .map(|metadata| Tags::from_canonical(&metadata.taints));
         taints.map_or(Ok(()), |taints| Err(Refusal::Tainted { taints }))
     }
 
@@ -193,24 +193,24 @@ impl Machine {
         if let Some(fence) = write.fence {
             self.require_live_grant(zone, &write.key, fence)?;
         }
-        let card = self.metadata_or_blank(zone, key);
-        let now = card.version;
+        let metadata = self.metadata_or_blank(zone, key);
+        let now = metadata.version;
         if write.expect.is_some_and(|expect| expect != now) {
             return Err(Refusal::VersionMoved { now });
         }
-        let card = card.with_write(write);
-        let version = if card.is_blank() {
+        let metadata = metadata.with_write(write);
+        let version = if metadata.is_blank() {
             Version::default()
         } else {
             origin.version()
         };
-        self.check_metadata_quota(LockMetadata { version, ..card })
+        self.check_metadata_quota(LockMetadata { version, ..metadata })
     }
 
     /// A copy of the data on a lock, to be changed.
     pub(in crate::machine) fn metadata_or_blank(&self, zone: ZoneId, key: &[u8]) -> LockMetadata {
-        let card = self.metadata.get(zone, key).cloned();
-        card.unwrap_or_else(|| LockMetadata::blank(zone, key))
+        let metadata = self.metadata.get(zone, key).cloned();
+        metadata.unwrap_or_else(|| LockMetadata::blank(zone, key))
     }
 
     /// Returns the new data for a lock, if the zone has room for it.
@@ -218,8 +218,8 @@ impl Machine {
         &self,
         new: LockMetadata,
     ) -> Result<LockMetadata, Refusal> {
-        let has_room = self.metadata.is_within_quota(&new, self.limits.cards);
-        let what = Limited::Cards;
-        has_room.then_some(new).ok_or(Refusal::Quota { what })
+        let fits = self.metadata.is_within_quota(&new, self.limits.cards);
+        let quota = Limited::Cards;
+        fits.then_some(new).ok_or(Refusal::Quota { what: quota })
     }
 }

@@ -33,18 +33,18 @@ impl Machine {
         key: &Key,
         fence: Option<Fence>,
     ) -> Result<LockMetadata, Refusal> {
-        let card = self.metadata_or_blank(zone, key.as_bytes());
+        let metadata = self.metadata_or_blank(zone, key.as_bytes());
         if let Some(fence) = fence {
             // A fence above all granted ones would keep out every holder.
-            let given = self.zones.get(&zone).map(|zone| zone.fence);
-            if fence == Fence::default() || Some(fence) > given {
+            let highest = self.zones.get(&zone).map(|zone| zone.fence);
+            if fence == Fence::default() || Some(fence) > highest {
                 return Err(Refusal::NotHeld);
             }
-            if fence < card.gate {
-                return Err(Refusal::FenceBehind { gate: card.gate });
+            if fence < metadata.gate {
+                return Err(Refusal::FenceBehind { gate: metadata.gate });
             }
         }
         let gate = fence.unwrap_or_default();
-        self.check_metadata_quota(LockMetadata { gate, ..card })
+        self.check_metadata_quota(LockMetadata { gate, ..metadata })
     }
 }

@@ -79,13 +79,13 @@ impl Machine {
         let free = !is_any
             && known
                 .iter()
-                .all(|wanted| self.can_take_now(queue_key, *wanted));
+                .all(|claimed| self.can_take_now(queue_key, *claimed));
         if !free && acquire.wait_ms == 0 {
             let by = self.blockers(queue_key, None, known.into_iter());
             return Err(Refusal::Held { by });
         }
-        if let Some(what) = self.exceeded_zone_limit(zone, acquire.parts.count(), free) {
-            return Err(Refusal::Quota { what });
+        if let Some(quota) = self.exceeded_zone_limit(zone, acquire.parts.count(), free) {
+            return Err(Refusal::Quota { what: quota });
         }
         if let Some(allowance) = self.user_allowance(zone, claim.user) {
             allowance.check(&acquire.parts, acquire.quota_lock_count())?;

@@ -47,14 +47,14 @@ impl Machine {
     fn find_reentry(
         &self,
         session: Ref<Session>,
-        wanted: &[(Option<Ref<Lock>>, PackedMode)],
+        claimed: &[(Option<Ref<Lock>>, PackedMode)],
     ) -> Option<Reentry> {
         let held = |lock: Option<Ref<Lock>>| {
             let entry = self.reentrant_hold(session, lock?)?;
             Some(self.grants.hold(entry))
         };
-        let grant = wanted.iter().find_map(|(lock, _)| held(*lock))?.grant;
-        let has_all = wanted.iter().all(|(lock, packed_mode)| {
+        let grant = claimed.iter().find_map(|(lock, _)| held(*lock))?.grant;
+        let has_all = claimed.iter().all(|(lock, packed_mode)| {
             held(*lock)
                 .is_some_and(|hold| hold.grant == grant && covers(hold.packed_mode, *packed_mode))
         });
@@ -78,8 +78,8 @@ impl Machine {
             .parts
             .iter()
             .map(|part| PackedMode::from_mode(part.mode));
-        let wanted: Vec<_> = found.iter().copied().zip(shares).collect();
-        let again = self.find_reentry(session, &wanted)?;
+        let claimed: Vec<_> = found.iter().copied().zip(shares).collect();
+        let again = self.find_reentry(session, &claimed)?;
         Some(self.check_reentry(again, &acquire.parts))
     }
 
@@ -87,13 +87,13 @@ impl Machine {
     /// session holds by now.
     pub(in crate::machine) fn find_reentry_for_ticket(&self, ticket: &Ticket) -> Option<Reentry> {
         let session = ticket.session().filter(|_| ticket.is_reentrant())?;
-        let wanted: Vec<_> = self.wanted_locks(ticket).collect();
+        let claimed: Vec<_> = self.wanted_locks(ticket).collect();
         let queue_key = ticket.queue_key();
-        let mut locks = wanted.iter().map(|wanted| wanted.lock);
+        let mut locks = claimed.iter().map(|claimed| claimed.lock);
         if !locks.all(|lock| self.is_in_front(queue_key, lock)) {
             return None;
         }
-        let keys = wanted.iter().map(|it| (Some(it.lock), it.packed_mode));
+        let keys = claimed.iter().map(|it| (Some(it.lock), it.packed_mode));
         let keys: Vec<_> = keys.collect();
         self.find_reentry(session, &keys)
     }
@@ -121,8 +121,8 @@ impl Machine {
         events: &mut Vec<Event>,
     ) {
         let ticket = self.tickets.at(at);
-        let (asked, delay_ms) = (self.requested_lock_set(ticket), ticket.delay_ms());
-        match self.check_reentry(again, &asked) {
+        let (requested, delay_ms) = (self.requested_lock_set(ticket), ticket.delay_ms());
+        match self.check_reentry(again, &requested) {
             Ok(grant) => {
                 self.reenter_grant(grant, delay_ms);
                 let ticket = self.remove_ticket(at);
@@ -145,7 +145,7 @@ impl Machine {
     }
 
     /// Returns the grant that a session may enter once more. Changes nothing.
-    fn check_reentry(&self, again: Reentry, asked: &LockSet) -> Result<Ref<Grant>, Refusal> {
+    fn check_reentry(&self, again: Reentry, requested: &LockSet) -> Result<Ref<Grant>, Refusal> {
         match again {
             Reentry::Covered(at)
                 if u32::from(self.grants.at(at).entered) >= self.limits.entries =>
@@ -158,20 +158,20 @@ impl Machine {
             Reentry::Covered(at) if self.is_being_converted(at) => Err(Refusal::Converting),
             Reentry::Covered(at) => Ok(at),
             Reentry::NotCovered(at) => Err(Refusal::NotCovered {
-                by: vec![self.grant_as_blocker(at, asked)],
+                by: vec![self.grant_as_blocker(at, requested)],
             }),
         }
     }
 
     /// Describes a grant in a refusal, with the mode of the first requested key that it holds.
-    pub(in crate::machine) fn grant_as_blocker(&self, at: Ref<Grant>, asked: &LockSet) -> Blocker {
+    pub(in crate::machine) fn grant_as_blocker(&self, at: Ref<Grant>, requested: &LockSet) -> Blocker {
         let grant = self.grants.at(at);
         let held = self.held_lock_set(at);
-        let told = asked.iter().find_map(|part| held.of(&part.key));
+        let matching = requested.iter().find_map(|part| held.of(&part.key));
         Blocker {
             holder: Bytes::copy_from_slice(self.holder_name(grant)),
             fence: grant.fence,
-            mode: told.unwrap_or(held.first()).mode,
+            mode: matching.unwrap_or(held.first()).mode,
             delay_ms: None,
         }
     }

@@ -41,21 +41,21 @@ impl Machine {
     ) -> Result<Answer, Refusal> {
         let (at, before) = self.plan_renewal(command.zone, key, fence)?;
         let ttl_ms = new_ttl_ms.map_or(before.ttl_ms, |ms| u32::try_from(ms).unwrap_or(u32::MAX));
-        let asked = clock.plus(Duration::from_millis(ttl_ms.into()));
+        let requested_end = clock.plus(Duration::from_millis(ttl_ms.into()));
         let mut lease = Lease {
-            deadline: asked,
+            deadline: requested_end,
             ttl_ms,
             renewal: None,
         };
-        let mut kept_end = None;
+        let mut retained_end = None;
         if self.level >= Level::SENDER_TIME {
             let named = command.validity.renewal.filter(|_| new_ttl_ms.is_some());
             let is_next = named.is_some() && named == before.renewal;
-            kept_end = (asked < before.deadline && !is_next).then_some(before.deadline);
-            lease.deadline = kept_end.unwrap_or(asked);
+            retained_end = (requested_end < before.deadline && !is_next).then_some(before.deadline);
+            lease.deadline = retained_end.unwrap_or(requested_end);
             lease.renewal = Some(before.renewal.unwrap_or(0).wrapping_add(1));
         } else if let Some(known) = command.validity.follows
-            && asked < before.deadline
+            && requested_end < before.deadline
             && known != before.deadline
         {
             lease = before;
@@ -73,7 +73,7 @@ impl Machine {
             ttl_ms: capped(ttl_ms.into()),
             revoked_ms,
             renewal: lease.renewal,
-            remaining_ms: kept_end.map(left).map(capped),
+            remaining_ms: retained_end.map(left).map(capped),
         })
     }
 }

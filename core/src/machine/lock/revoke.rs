@@ -33,10 +33,10 @@ impl Machine {
     ) -> Result<ClusterTime, Refusal> {
         let grant = self.grants.at(at);
         let is_static = matches!(grant.expiry(), Some(Expiry::Static { .. }));
-        let believed = self.grant_end_time(grant).filter(|_| !is_static);
-        let believed = believed.ok_or(Refusal::NotLeased)?;
+        let promised_end = self.grant_end_time(grant).filter(|_| !is_static);
+        let promised_end = promised_end.ok_or(Refusal::NotLeased)?;
         let earlier = grant.revoked_until().unwrap_or(ClusterTime::MAX);
-        let until = believed.max(self.stamp.plus(Duration::from_millis(after_ms)));
+        let until = promised_end.max(self.stamp.plus(Duration::from_millis(after_ms)));
         Ok(until.min(earlier))
     }
 
@@ -132,7 +132,7 @@ impl Grant {
     fn revoke(&mut self, until: ClusterTime) {
         let expiry = match core::mem::replace(&mut self.state, GrantState::Lost { until }) {
             GrantState::Held(expiry) => expiry,
-            GrantState::Told(told) => told.expiry,
+            GrantState::Told(delivery) => delivery.expiry,
             GrantState::Revoked(revoked) => revoked.expiry,
             GrantState::Lost { .. } => return,
         };

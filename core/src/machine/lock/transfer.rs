@@ -74,12 +74,12 @@ impl Machine {
             self.is_ticket_alive(ticket) && !ticket.offered && ticket.converted_grant().is_none();
         let waits = waits && ticket.requested_locks().is_none(); // its limits would not be checked
         let waits = waits && !self.has_lost_right(ticket);
-        let passed = |wanted: WantedLock| WantedLock {
-            old: self.grants.packed_mode_of(grant, wanted.lock),
-            ..wanted
+        let passed = |claimed: WantedLock| WantedLock {
+            old: self.grants.packed_mode_of(grant, claimed.lock),
+            ..claimed
         };
-        let wanted: Vec<WantedLock> = self.wanted_locks(ticket).map(passed).collect();
-        if !waits || wanted.iter().all(|wanted| wanted.old.is_none()) {
+        let claimed: Vec<WantedLock> = self.wanted_locks(ticket).map(passed).collect();
+        if !waits || claimed.iter().all(|claimed| claimed.old.is_none()) {
             return Err(Refusal::NoSuchTicket);
         }
         if let Some(own) = self.other_reentrant_grant(ticket, grant) {
@@ -87,21 +87,21 @@ impl Machine {
             return Err(Refusal::Held { by });
         }
         let queue_key = ticket.queue_key();
-        let is_free = |wanted: &WantedLock| match wanted.old {
+        let is_free = |claimed: &WantedLock| match claimed.old {
             // It takes the grant's place, before all waiting claims.
-            Some(_) => self.can_admit(self.locks.at(wanted.lock), wanted.packed_mode, wanted.old),
-            None => self.can_take_now(queue_key, *wanted),
+            Some(_) => self.can_admit(self.locks.at(claimed.lock), claimed.packed_mode, claimed.old),
+            None => self.can_take_now(queue_key, *claimed),
         };
-        let mut passed = wanted.iter().filter(|wanted| wanted.old.is_some());
+        let mut passed = claimed.iter().filter(|claimed| claimed.old.is_some());
         let is_next = if ticket.wants_any() {
             passed.any(is_free)
         } else {
-            wanted.iter().all(is_free)
+            claimed.iter().all(is_free)
         };
         if is_next {
             return Ok((grant, ticket_at));
         }
-        let held = wanted.iter().copied().filter(|wanted| !is_free(wanted));
+        let held = claimed.iter().copied().filter(|claimed| !is_free(claimed));
         let by = self.blockers(queue_key, Some(grant), held);
         Err(Refusal::Held { by })
     }
@@ -110,9 +110,9 @@ impl Machine {
     /// that is compatible with the other holders.
     fn narrow_to_transferred_lock(&mut self, at: Ref<Ticket>, grant: Ref<Grant>) {
         let ticket = self.tickets.at(at);
-        let passed = self.wanted_locks(ticket).find(|wanted| {
-            let old = self.grants.packed_mode_of(grant, wanted.lock);
-            old.is_some() && self.can_admit(self.locks.at(wanted.lock), wanted.packed_mode, old)
+        let passed = self.wanted_locks(ticket).find(|claimed| {
+            let old = self.grants.packed_mode_of(grant, claimed.lock);
+            old.is_some() && self.can_admit(self.locks.at(claimed.lock), claimed.packed_mode, old)
         });
         if let Some(passed) = passed.filter(|_| ticket.wants_any()) {
             self.narrow_to_lock(at, passed.lock);
@@ -123,9 +123,9 @@ impl Machine {
     /// claim will enter that grant when its turn comes, and must not get a new one.
     fn other_reentrant_grant(&self, ticket: &Ticket, grant: Ref<Grant>) -> Option<Ref<Grant>> {
         let session = ticket.session().filter(|_| ticket.is_reentrant())?;
-        let mut wanted = self.wanted_locks(ticket);
-        wanted.find_map(|wanted| {
-            let entry = self.reentrant_hold(session, wanted.lock)?;
+        let mut claimed = self.wanted_locks(ticket);
+        claimed.find_map(|claimed| {
+            let entry = self.reentrant_hold(session, claimed.lock)?;
             Some(self.grants.hold(entry).grant).filter(|own| *own != grant)
         })
     }

@@ -65,11 +65,11 @@ impl Machine {
 
     /// The keys and modes that a waiting claim named.
     pub(in crate::machine) fn requested_lock_set(&self, ticket: &Ticket) -> LockSet {
-        if let Some(asked) = ticket.requested_locks() {
-            return asked.clone();
+        if let Some(requested) = ticket.requested_locks() {
+            return requested.clone();
         }
-        let wanted = self.wanted_locks(ticket);
-        LockSet::from_sorted(wanted.map(|wanted| self.locks.part(wanted.lock, wanted.packed_mode)))
+        let claimed = self.wanted_locks(ticket);
+        LockSet::from_sorted(claimed.map(|claimed| self.locks.part(claimed.lock, claimed.packed_mode)))
     }
 
     /// The position of a waiting claim.
@@ -95,11 +95,11 @@ impl Machine {
         self.ticket_at(at).queue_key()
     }
 
-    /// Adds a claim to the queues of its locks, and answers with its position. `wanted` is in the
+    /// Adds a claim to the queues of its locks, and answers with its position. `claimed` is in the
     /// order of keys.
     pub(in crate::machine) fn enqueue(
         &mut self,
-        wanted: &[WantedLock],
+        claimed: &[WantedLock],
         (id, zone): (TicketId, ZoneId),
         wait_ms: u64,
         action: TicketAction,
@@ -128,8 +128,8 @@ impl Machine {
         };
         self.tickets.insert(ticket, &mut self.sessions);
         let mut next = None;
-        for wanted in wanted.iter().rev().copied() {
-            next = Some(self.add_queue_entry(at, wanted, next));
+        for claimed in claimed.iter().rev().copied() {
+            next = Some(self.add_queue_entry(at, claimed, next));
         }
         self.tickets.update(at, |ticket| ticket.entries = next);
         let ticket = self.tickets.at(at);
@@ -146,11 +146,11 @@ impl Machine {
     pub(in crate::machine) fn add_queue_entry(
         &mut self,
         ticket: Ref<Ticket>,
-        wanted: WantedLock,
+        claimed: WantedLock,
         next: Option<Ref<QueueEntry>>,
     ) -> Ref<QueueEntry> {
         self.queues
-            .insert((ticket, wanted), next, &self.tickets, &mut self.locks)
+            .insert((ticket, claimed), next, &self.tickets, &mut self.locks)
     }
 
     /// Removes an entry from its queue, and marks the lock for [`Self::serve_marked_locks`].
@@ -178,8 +178,8 @@ impl Machine {
         if alive && ticket.is_passed_over() {
             return; // and so is each claim behind it
         }
-        if let Some(asked) = ticket.requested_locks().filter(|_| alive).cloned() {
-            return self.serve_indirect(queue_at, (at, &asked), events);
+        if let Some(requested) = ticket.requested_locks().filter(|_| alive).cloned() {
+            return self.serve_indirect(queue_at, (at, &requested), events);
         }
         let beyond = self.exceeded_capacity(ticket);
         let again = self.find_reentry_for_ticket(ticket);
@@ -217,9 +217,9 @@ impl Machine {
     /// The capacity of a lock that was reduced below what this claim waits for. The claim would
     /// wait forever.
     fn exceeded_capacity(&self, ticket: &Ticket) -> Option<u32> {
-        self.wanted_locks(ticket).find_map(|wanted| {
-            let n = wanted.packed_mode.permits()?;
-            let capacity = self.locks.capacity(self.locks.at(wanted.lock))?;
+        self.wanted_locks(ticket).find_map(|claimed| {
+            let n = claimed.packed_mode.permits()?;
+            let capacity = self.locks.capacity(self.locks.at(claimed.lock))?;
             (n > capacity).then_some(capacity)
         })
     }
@@ -228,12 +228,12 @@ impl Machine {
     /// locks, one queue is enough.
     pub(in crate::machine) fn can_be_served(&self, ticket: &Ticket) -> bool {
         let queue_key = ticket.queue_key();
-        let mut wanted = self.wanted_locks(ticket);
-        let is_first = |wanted| self.can_take_now(queue_key, wanted);
+        let mut claimed = self.wanted_locks(ticket);
+        let is_first = |claimed| self.can_take_now(queue_key, claimed);
         if ticket.wants_any() {
-            wanted.any(is_first)
+            claimed.any(is_first)
         } else {
-            wanted.all(is_first)
+            claimed.all(is_first)
         }
     }
 
@@ -314,15 +314,15 @@ impl Machine {
     ) -> Answer {
         let has_callers = self.prune_and_check_callers(at);
         let ticket = self.tickets.at(at);
-        let wanted: Vec<WantedLock> = self.wanted_locks(ticket).collect();
+        let claimed: Vec<WantedLock> = self.wanted_locks(ticket).collect();
         let ticket = self.remove_ticket(at);
-        let (session, request, told) = (
+        let (session, request, answered) = (
             ticket.session(),
             ticket.request(),
             ticket.requests_to_answer(),
         );
         let grant = match ticket.action {
-            TicketAction::Convert(old) => self.upgrade_grant(old, &wanted, request, events),
+            TicketAction::Convert(old) => self.upgrade_grant(old, &claimed, request, events),
             TicketAction::Take(mut options) => {
                 if !has_callers && session.is_some() {
                     options.life = Lifetime::Session;
@@ -333,10 +333,10 @@ impl Machine {
                     deadline: None,
                     session,
                     request,
-                    told,
+                    told: answered,
                     is_reserved: ticket.offered,
                 };
-                self.create_grant(&wanted, terms)
+                self.create_grant(&claimed, terms)
             }
         };
         self.finish_granted_ticket((ticket.id, &ticket.requester), grant, events)

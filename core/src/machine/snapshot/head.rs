@@ -165,15 +165,15 @@ fn read_shared(from: &mut StateReader<'_>) -> ReadResult<SharedConfig> {
 
 fn read_grace(from: &mut StateReader<'_>) -> ReadResult<FailoverGrace> {
     let (from_stamp, until) = (from.stamp()?, from.stamp()?);
-    let is_given = from.bool()?;
-    let given = from.stamp()?;
-    if !is_given && given != ClusterTime::ZERO {
-        return from.invalid(8, "zero, for no grace was given", given.as_nanos());
+    let has_started = from.bool()?;
+    let started_at = from.stamp()?;
+    if !has_started && started_at != ClusterTime::ZERO {
+        return from.invalid(8, "zero, for no grace was given", started_at.as_nanos());
     }
     Ok(FailoverGrace {
         from: from_stamp,
         until,
-        given: is_given.then_some(given),
+        given: has_started.then_some(started_at),
     })
 }
 
@@ -199,10 +199,10 @@ fn read_killed_sessions(from: &mut StateReader<'_>) -> ReadResult<VecDeque<Sessi
 }
 
 /// A zero word of the window takes only a bit in its group's mask.
-fn write_command_window(to: &mut StateWriter<'_>, window: &AppliedCommands, says_silence: bool) {
+fn write_command_window(to: &mut StateWriter<'_>, window: &AppliedCommands, with_status: bool) {
     to.u64(window.boot.get());
     to.u64(window.highest);
-    if says_silence {
+    if with_status {
         to.bool(window.silent);
     }
     for words in window.seen.chunks(WORDS_PER_MASK) {

@@ -172,10 +172,10 @@ impl Restorable for RoundRobinCursor {
 /// Stands before the kind of an indirect claim's ticket.
 const INDIRECT: u8 = 9;
 
-pub(super) fn write_requested_locks(to: &mut StateWriter<'_>, asked: Option<&LockSet>) {
-    if let Some(asked) = asked {
+pub(super) fn write_requested_locks(to: &mut StateWriter<'_>, requested: Option<&LockSet>) {
+    if let Some(requested) = requested {
         to.u8(INDIRECT);
-        let mut parts: Vec<&Part> = asked.iter().collect();
+        let mut parts: Vec<&Part> = requested.iter().collect();
         parts.sort_by_key(|part| &part.key);
         write_parts(to, parts.len(), parts.into_iter());
     }
@@ -190,7 +190,7 @@ pub(super) fn read_requested_locks(
         return Ok((None, kind));
     }
     match LockSet::new(read_parts(from)?) {
-        Ok(asked) => Ok((Some(Box::new(asked)), from.u8()?)),
+        Ok(requested) => Ok((Some(Box::new(requested)), from.u8()?)),
         Err(_) => from.invalid(0, "the keys of one claim", 0),
     }
 }

@@ -187,10 +187,10 @@ impl SnapshotRecord for Grant {
 fn write_grant_state(to: &mut StateWriter<'_>, state: &GrantState) {
     match state {
         GrantState::Held(expiry) => write_expiry(to, expiry),
-        GrantState::Told(told) => {
+        GrantState::Told(delivery) => {
             to.u8(8);
-            write_command_ids(to, &told.requests);
-            write_expiry(to, &told.expiry);
+            write_command_ids(to, &delivery.requests);
+            write_expiry(to, &delivery.expiry);
         }
         GrantState::Lost { until } => {
             to.u8(4);
@@ -389,7 +389,7 @@ impl SnapshotRecord for Ticket {
         let (delay_ms, priority) = (read_delay(from)?, read_priority(from)?);
         let (any, converts) = (from.bool()?, from.optional_ref()?);
         let (user, requester) = read_user(from)?;
-        let (asked, requester) = read_requested_locks(from, requester)?;
+        let (requested, requester) = read_requested_locks(from, requester)?;
         let (value, requester) = read_value(from, requester)?;
         let options = GrantOptions {
             life,
@@ -398,7 +398,7 @@ impl SnapshotRecord for Ticket {
             delay_ms,
             priority,
             any,
-            asked,
+            asked: requested,
             value,
             user,
         };

@@ -58,14 +58,14 @@ pub(super) fn read_extension(from: &mut StateReader<'_>) -> ReadResult<(u64, Sea
 }
 
 fn write_queue_key(to: &mut StateWriter<'_>, turn: QueueKey) {
-    let (came, ticket) = turn.to_numbers();
-    to.stamp(came);
+    let (arrival, ticket) = turn.to_numbers();
+    to.stamp(arrival);
     to.u64(ticket.get());
 }
 
 fn read_queue_key(from: &mut StateReader<'_>) -> ReadResult<QueueKey> {
-    let (came, ticket) = (from.stamp()?, TicketId::new(from.u64()?));
-    Ok(QueueKey::from_numbers(came, ticket))
+    let (arrival, ticket) = (from.stamp()?, TicketId::new(from.u64()?));
+    Ok(QueueKey::from_numbers(arrival, ticket))
 }
 
 pub(super) fn write_review(to: &mut StateWriter<'_>, machine: &Machine, limit: (ZoneId, u64)) {

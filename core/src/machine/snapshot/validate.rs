@@ -54,9 +54,9 @@ impl Restorable for LockMetadata {
         ensure(is_blank != has_version, "a version of what is written")?;
         let has_gate = self.gate > Fence::default();
         ensure(has_gate || !is_blank, "something written, or a gate")?;
-        let given = machine.zones.get(&self.zone).map(|zone| zone.fence);
+        let highest = machine.zones.get(&self.zone).map(|zone| zone.fence);
         ensure(
-            Some(self.gate.max(self.fence)) <= given,
+            Some(self.gate.max(self.fence)) <= highest,
             "a fence that was given",
         )
     }

@@ -109,12 +109,12 @@ pub(in crate::machine) fn are_compatible(a: PackedMode, b: PackedMode) -> bool {
 /// Whether a holder in one mode also has the rights of the other. That is so if every mode that is
 /// compatible with the first is compatible with the second. Permits cover nothing, because each
 /// claim takes its own.
-pub(in crate::machine) fn covers(held: PackedMode, asked: PackedMode) -> bool {
+pub(in crate::machine) fn covers(held: PackedMode, requested: PackedMode) -> bool {
     match (
         COMPATIBLE_MODES.get(held.table_index()),
-        COMPATIBLE_MODES.get(asked.table_index()),
+        COMPATIBLE_MODES.get(requested.table_index()),
     ) {
-        (Some(held), Some(asked)) => held & !asked == 0,
+        (Some(held), Some(requested)) => held & !requested == 0,
         (Some(_) | None, Some(_) | None) => false,
     }
 }

@@ -419,8 +419,8 @@ impl Items {
         let queue = self.queues.at_mut(channel.queue);
         queue.counts.adjust(item, |sum, own| sum + own);
         self.bytes.add(item.zone, item.size());
-        if let Some(place) = item.channel_position() {
-            channel.items.insert(place, at);
+        if let Some(position) = item.channel_position() {
+            channel.items.insert(position, at);
             if !was_open {
                 queue.open.insert(item.id, item.since);
             }
@@ -439,8 +439,8 @@ impl Items {
         let queue = self.queues.at_mut(channel.queue);
         queue.counts.adjust(item, |sum, own| sum - own);
         self.bytes.subtract(item.zone, item.size());
-        let place = item.channel_position();
-        place.is_some_and(|place| channel.items.remove(&place).is_some())
+        let position = item.channel_position();
+        position.is_some_and(|position| channel.items.remove(&position).is_some())
     }
 
     /// Removes a channel and its queue if they are empty.

@@ -149,9 +149,9 @@ impl LimitRules {
             found.reserve(USUAL_LIMITS);
             self.search_trie((zone, None), pairs, &mut found);
         }
-        let what = Table::Applying;
+        let table = Table::Applying;
         let are_few = found.len() <= CLAIM_LIMITS_MAX;
-        are_few.then_some(found).ok_or(Refusal::Quota { what })
+        are_few.then_some(found).ok_or(Refusal::Quota { what: table })
     }
 
     fn search_trie<'r>(

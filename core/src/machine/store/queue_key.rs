@@ -32,10 +32,10 @@ enum QueueClass {
 
 impl QueueKey {
     /// The turn of a conversion.
-    pub(in crate::machine) const fn for_conversion(came: ClusterTime, ticket: TicketId) -> Self {
+    pub(in crate::machine) const fn for_conversion(arrival: ClusterTime, ticket: TicketId) -> Self {
         Self {
             rank: QueueClass::Converts,
-            came,
+            came: arrival,
             ticket,
         }
     }
@@ -43,19 +43,19 @@ impl QueueKey {
     /// The turn of a claim. Each level of priority counts like an arrival one step earlier. Here
     /// each level below the highest adds a step instead, which gives the same order and never goes
     /// below time zero.
-    pub(in crate::machine) fn for_claim(came: ClusterTime, priority: u8, ticket: TicketId) -> Self {
+    pub(in crate::machine) fn for_claim(arrival: ClusterTime, priority: u8, ticket: TicketId) -> Self {
         let below = u32::from(PRIORITY_MAX.saturating_sub(priority));
         Self {
             rank: QueueClass::Waits,
-            came: came.plus(PRIORITY_STEP * below),
+            came: arrival.plus(PRIORITY_STEP * below),
             ticket,
         }
     }
 
     /// The turn of a claim with the result of [`Self::to_numbers`].
-    pub(in crate::machine) const fn from_numbers(came: ClusterTime, ticket: TicketId) -> Self {
+    pub(in crate::machine) const fn from_numbers(arrival: ClusterTime, ticket: TicketId) -> Self {
         let rank = QueueClass::Waits;
-        Self { rank, came, ticket }
+        Self { rank, came: arrival, ticket }
     }
 
     /// What orders the claims that hold nothing and have a client, for snapshots.

@@ -116,13 +116,13 @@ impl Queues {
     /// Adds a claim to the queue of a lock. `next` is its entry for the next lock.
     pub(crate) fn insert(
         &mut self,
-        (ticket, wanted): (Ref<Ticket>, WantedLock),
+        (ticket, claimed): (Ref<Ticket>, WantedLock),
         next: Option<Ref<QueueEntry>>,
         tickets: &Tickets,
         locks: &mut Locks,
     ) -> Ref<QueueEntry> {
-        let queue = locks.at(wanted.lock).queue.unwrap_or_else(|| {
-            let queue = self.table.insert(WaitQueue::empty(wanted.lock));
+        let queue = locks.at(claimed.lock).queue.unwrap_or_else(|| {
+            let queue = self.table.insert(WaitQueue::empty(claimed.lock));
             self.attach_to_lock(queue, locks);
             queue
         });
@@ -131,8 +131,8 @@ impl Queues {
             queue,
             node: TreeLinks::unlinked(),
             next,
-            packed_mode: wanted.packed_mode,
-            old: wanted.old,
+            packed_mode: claimed.packed_mode,
+            old: claimed.old,
         });
         self.waiting.add(tickets.at(ticket).zone, 1);
         self.link_entry(at, tickets, locks);

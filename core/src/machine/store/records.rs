@@ -374,7 +374,7 @@ impl FailoverGrace {
     pub(in crate::machine) fn on_leader_started(&mut self, before: ClusterTime, now: ClusterTime) {
         if self
             .given
-            .is_some_and(|given| now.since(given) < GRACE_INTERVAL)
+            .is_some_and(|started_at| now.since(started_at) < GRACE_INTERVAL)
         {
             return;
         }
@@ -408,7 +408,7 @@ impl Grant {
     pub(in crate::machine) fn expiry(&self) -> Option<&Expiry> {
         match &self.state {
             GrantState::Held(expiry) => Some(expiry),
-            GrantState::Told(told) => Some(&told.expiry),
+            GrantState::Told(delivery) => Some(&delivery.expiry),
             GrantState::Revoked(revoked) => Some(&revoked.expiry),
             GrantState::Lost { .. } => None,
         }
@@ -417,7 +417,7 @@ impl Grant {
     pub(in crate::machine) fn expiry_mut(&mut self) -> Option<&mut Expiry> {
         match &mut self.state {
             GrantState::Held(expiry) => Some(expiry),
-            GrantState::Told(told) => Some(&mut told.expiry),
+            GrantState::Told(delivery) => Some(&mut delivery.expiry),
             GrantState::Revoked(revoked) => Some(&mut revoked.expiry),
             GrantState::Lost { .. } => None,
         }
@@ -448,7 +448,7 @@ impl Grant {
     pub(in crate::machine) fn deadline(&self) -> ClusterTime {
         match &self.state {
             GrantState::Held(expiry) => expiry.deadline(),
-            GrantState::Told(told) => told.expiry.deadline(),
+            GrantState::Told(delivery) => delivery.expiry.deadline(),
             GrantState::Revoked(revoked) => revoked.until.min(revoked.expiry.deadline()),
             GrantState::Lost { until } => *until,
         }

@@ -107,8 +107,8 @@ fn what_makes_no_sense_changes_nothing() {
     let mut world = world();
     let before = world.machine.shared_config().clone();
     let answer = world.execute(RetryIdentity::None, configure(before.version(), policy(4)));
-    let why = ChangeConflict::MembersMin;
-    assert_eq!(answer, Answer::Refused(Refusal::ConfigUnfit { why }));
+    let conflict = ChangeConflict::MembersMin;
+    assert_eq!(answer, Answer::Refused(Refusal::ConfigUnfit { why: conflict }));
     assert_eq!(*world.machine.shared_config(), before);
 }
 
@@ -211,7 +211,7 @@ fn a_zone_has_no_more_than_its_quota() {
     world.granted(RetryIdentity::None, lease("a"));
     let wait = || acquire("a", Exclusive, Lifetime::Lease { ttl_ms: 1000 }, 1000);
     world.queued(RetryIdentity::None, wait());
-    let full = |what| Answer::Refused(Refusal::Quota { what });
+    let full = |table| Answer::Refused(Refusal::Quota { what: table });
     assert_eq!(
         world.execute(RetryIdentity::None, lease("b")),
         full(answer::Table::Locks)
@@ -383,8 +383,8 @@ fn claims_whose_server_left_the_cluster_end() {
         let cancelled = Answer::Refused(Refusal::Cancelled);
         assert_eq!(ended_tickets(&events), [(nameless, cancelled.clone())]);
         world.granted(RetryIdentity::None, shared(600_000));
-        let kept = u64::try_from(limits::POSITION_RETENTION.as_millis()).unwrap();
-        assert_eq!(world.advance(kept - 1), []);
+        let retention_ms = u64::try_from(limits::POSITION_RETENTION.as_millis()).unwrap();
+        assert_eq!(world.advance(retention_ms - 1), []);
         assert_eq!(ended_tickets(&world.advance(1)), [(named, cancelled)]);
     }
 }

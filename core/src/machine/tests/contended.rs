@@ -21,8 +21,8 @@ fn the_most_contended_locks_come_first_with_their_holders() {
     }
     let longest = |count| {
         let contended = world.machine.most_contended(count).into_iter();
-        let told = contended.map(|one| (one.key, one.holder, one.waiting));
-        told.collect::<Vec<_>>()
+        let rows = contended.map(|one| (one.key, one.holder, one.waiting));
+        rows.collect::<Vec<_>>()
     };
     let lock = |name: &str, waiting| (path(name), Bytes::from(format!("{name}'s")), waiting);
     assert_eq!(longest(2), [lock("c", 3), lock("d", 2)]);

@@ -152,8 +152,8 @@ fn a_session_converts_without_being_asked() {
     let other = granted(&mut world, Shared);
     let own = acquire("a", Shared, Lifetime::Session, 0);
     let old = world.granted(numbered(session, 1, 0), own);
-    let wants = wait_to_convert(old.fence, Exclusive);
-    let (ticket, _) = world.queued(numbered(session, 2, 0), wants);
+    let upgrade = wait_to_convert(old.fence, Exclusive);
+    let (ticket, _) = world.queued(numbered(session, 2, 0), upgrade);
     let (_, events) = world.execute_with_events(RetryIdentity::None, release("a", other));
     let ended = ended_tickets(&events);
     let [(id, Answer::Granted(new))] = &ended[..] else {

@@ -362,11 +362,11 @@ fn a_long_cycle_is_reported_by_its_beginning_and_its_end() {
         clients.wait(client, &name(client + 1));
     }
     let cycle = clients.cycle(count - 1, "lock-0");
-    let told: Vec<String> = (0..CYCLE_SHOWN_MAX - 1)
+    let expected: Vec<String> = (0..CYCLE_SHOWN_MAX - 1)
         .chain([count - 1])
         .map(|client| format!("client-{client}"))
         .collect();
-    assert_eq!(cycle, told);
+    assert_eq!(cycle, expected);
 }
 
 /// A conversion goes before the claims that already wait, so they wait for it from then on.
@@ -432,11 +432,11 @@ fn a_dry_run_reports_the_deadlock_of_a_conversion() {
             wait_ms: A_MINUTE,
         }),
     };
-    let DryRun::Fail(foreseen) = clients.world.machine.dry_run(&command) else {
+    let DryRun::Fail(refusal) = clients.world.machine.dry_run(&command) else {
         panic!("it would wait for itself");
     };
     assert_eq!(
-        deadlock_members(&Answer::Refused(foreseen)),
+        deadlock_members(&Answer::Refused(refusal)),
         ["client-1", "client-0"]
     );
 }

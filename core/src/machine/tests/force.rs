@@ -147,9 +147,9 @@ fn of_one_session_only_so_much_is_taken_as_a_keep_alive_tells() {
     };
     let (first, second) = (take("a", 1), take("b", 2));
     world.execute_with_events(RetryIdentity::None, force("a", first));
-    let what = answer::Table::Taken;
+    let table = answer::Table::Taken;
     let answer = world.execute(RetryIdentity::None, force("b", second));
-    assert_eq!(answer, Answer::Refused(Refusal::Quota { what }));
+    assert_eq!(answer, Answer::Refused(Refusal::Quota { what: table }));
     assert_eq!(world.inspect("b").holders[0].fence, second);
 }
 

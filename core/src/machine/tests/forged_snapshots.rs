@@ -16,10 +16,10 @@ use proptest::prelude::*;
 /// second record.
 type Change = (u8, usize, usize);
 
-/// The record of the table that `draw` selects.
-fn pick<T: Clone>(table: &Table<T>, draw: usize) -> Option<Ref<T>> {
-    let place = draw.checked_rem(table.len())?;
-    table.iter().nth(place).map(|(at, _)| at)
+/// The record of the table that `choice` selects.
+fn pick<T: Clone>(table: &Table<T>, choice: usize) -> Option<Ref<T>> {
+    let index = choice.checked_rem(table.len())?;
+    table.iter().nth(index).map(|(at, _)| at)
 }
 
 /// The two records that a change selects.
@@ -29,7 +29,7 @@ fn pick_two<T: Clone>(table: &Table<T>, (_, a, b): Change) -> Option<(Ref<T>, Re
 
 /// Makes a record wrong, mostly by copying a field of another one.
 fn corrupt_record(machine: &mut Machine, change: Change) -> Option<()> {
-    let (kind, _, draw) = change;
+    let (kind, _, choice) = change;
     match kind % 6 {
         0 => corrupt_lock(machine, change),
         1 => corrupt_grant(machine, change),
@@ -39,7 +39,7 @@ fn corrupt_record(machine: &mut Machine, change: Change) -> Option<()> {
             let (at, from) = pick_two(KeyedRequest::table(machine), change)?;
             let other = KeyedRequest::table(machine).at(from).clone();
             let request = KeyedRequest::table_mut(machine).at_mut(at);
-            match draw % 4 {
+            match choice % 4 {
                 0 => (request.id, request.zone) = (other.id, other.zone),
                 1 => request.zone = other.zone,
                 2 => request.outcome = other.outcome,
@@ -123,8 +123,8 @@ fn corrupt_session(machine: &mut Machine, change: Change) -> Option<()> {
 fn corrupt_ticket(machine: &mut Machine, change: Change) -> Option<()> {
     let (at, from) = pick_two(QueueEntry::table(machine), change)?;
     let other = QueueEntry::table(machine).at(from).clone();
-    let place = QueueEntry::table_mut(machine).at_mut(at);
-    let ticket = place.ticket;
+    let entry = QueueEntry::table_mut(machine).at_mut(at);
+    let ticket = entry.ticket;
     match change.2 % 8 {
         7 => {
             let other = Ticket::table(machine).at(other.ticket).action.clone();
@@ -134,9 +134,9 @@ fn corrupt_ticket(machine: &mut Machine, change: Change) -> Option<()> {
             let other = Ticket::table(machine).at(other.ticket).since;
             Ticket::table_mut(machine).at_mut(ticket).since = other;
         }
-        1 => place.queue = other.queue,
-        2 => place.ticket = other.ticket,
-        3 => place.packed_mode = other.packed_mode,
+        1 => entry.queue = other.queue,
+        2 => entry.ticket = other.ticket,
+        3 => entry.packed_mode = other.packed_mode,
         4 => {
             let other = Ticket::table(machine).at(other.ticket).clone();
             let ticket = Ticket::table_mut(machine).at_mut(ticket);
@@ -187,9 +187,9 @@ fn a_name_is_that_of_one_record() {
         world.queued(RetryIdentity::None, acquire(name, Exclusive, LEASE, 60_000));
     }
     let written = WrittenSnapshot::from_machine(&mut world.machine);
-    let refused = |kind, draw| {
+    let refused = |kind, choice| {
         let mut machine = written.restored(Limits::default(), 1).unwrap();
-        corrupt_record(&mut machine, (kind, 1, draw)).unwrap();
+        corrupt_record(&mut machine, (kind, 1, choice)).unwrap();
         let error = WrittenSnapshot::from_machine(&mut machine).restored(Limits::default(), 1);
         std::format!("{}", error.unwrap_err())
     };

@@ -59,7 +59,7 @@ fn founded_at(seconds: u64) -> World {
 fn leases_and_static_locks_stay_and_sessions_and_waiting_claims_end() {
     let mut old = founded_at(FOUNDED);
     let leased = old.granted(RetryIdentity::None, lease("leased"));
-    let kept = old.granted(
+    let static_grant = old.granted(
         RetryIdentity::None,
         acquire("static", Exclusive, Lifetime::Static, 0),
     );
@@ -73,7 +73,7 @@ fn leases_and_static_locks_stay_and_sessions_and_waiting_claims_end() {
 
     let mut new = restored(&mut old, times(FOUNDED, FOUNDED + DAY));
     assert_eq!(new.inspect("leased").holders[0].fence, leased.fence);
-    assert_eq!(new.inspect("static").holders[0].fence, kept.fence);
+    assert_eq!(new.inspect("static").holders[0].fence, static_grant.fence);
     assert_eq!(new.inspect("mine").holders, []);
     let gone = Answer::Refused(Refusal::SessionGone);
     assert_eq!(

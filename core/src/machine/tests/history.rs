@@ -53,8 +53,8 @@ impl Follower {
         let tickets = machine.tickets.iter().map(|(_, ticket)| ticket);
         for ticket in tickets.filter(|ticket| ticket.zone == zone) {
             let claim = Claim::Ticket(ticket.id);
-            let wanted = machine.wanted_locks(ticket);
-            claims.extend(wanted.map(|wanted| (key(wanted.lock), claim)));
+            let requested = machine.wanted_locks(ticket);
+            claims.extend(requested.map(|requested| (key(requested.lock), claim)));
         }
         claims.sort();
         lost.sort();
@@ -64,8 +64,8 @@ impl Follower {
 
     fn on_event(&mut self, one: LockEvent) {
         assert!(one.moment > self.upto);
-        let (name, what) = ((one.key, one.claim), one.what);
-        let is_news = match what {
+        let (name, kind) = ((one.key, one.claim), one.what);
+        let is_news = match kind {
             LockEventKind::Granted | LockEventKind::Waits => {
                 self.claims.insert(name, one.mode).is_none()
             }
@@ -82,7 +82,7 @@ impl Follower {
             LockEventKind::Freed => self.lost.remove(&name).is_some(),
             LockEventKind::Written => true,
         };
-        assert!(is_news, "{what:?}");
+        assert!(is_news, "{kind:?}");
     }
 }
 
@@ -137,10 +137,10 @@ fn each_way_in_which_a_grant_ends_has_its_name() {
     world.advance(2_000);
     world.execute_with_events(RetryIdentity::None, Operation::CloseSession { session });
     use LockEventKind::{Expired, Freed, Granted, Left, Released, Waits};
-    let wanted = [
+    let expected = [
         Granted, Released, Granted, Waits, Expired, Freed, Left, Granted, Released,
     ];
-    assert_eq!(event_kinds(&last_events_of(&world, "a")), wanted);
+    assert_eq!(event_kinds(&last_events_of(&world, "a")), expected);
 }
 
 #[test]
@@ -188,22 +188,22 @@ fn a_waiter_is_told_the_claims_before_it_and_the_expected_wait() {
     let (first, _) = world.queued(key(1), wait(0));
     let (last, _) = world.queued(key(2), wait(0));
     let (urgent, _) = world.queued(key(3), wait(1));
-    let place = |world: &World, ticket| {
+    let position_of = |world: &World, ticket| {
         let (zone, now) = (ZoneId::new(0), world.machine.stamp());
         world.machine.position_view(zone, ticket, now)
     };
-    let seen = place(&world, last).unwrap();
+    let seen = position_of(&world, last).unwrap();
     let ahead: Vec<TicketId> = seen.ahead.iter().map(|one| one.ticket).collect();
     assert_eq!((seen.position, ahead), (3, vec![urgent, first]));
     // Each earlier holder had the lock for 4 s. The present one has had it for 1 s.
     assert_eq!(seen.eta_ms, Some(11_000));
     world.execute_with_events(RetryIdentity::None, release("a", fence));
     assert_eq!(
-        place(&world, last).unwrap().position,
+        position_of(&world, last).unwrap().position,
         3,
         "it is offered first"
     );
-    assert_eq!(place(&world, TicketId::new(7)), None);
+    assert_eq!(position_of(&world, TicketId::new(7)), None);
 }
 
 #[test]
@@ -247,16 +247,16 @@ fn a_restored_server_knows_what_came_after() {
     let upto = EventId::end_of(world.machine.applied());
     world.machine = written.restored(Limits::default(), 1).unwrap();
     let zone = ZoneId::new(0);
-    let asked = |world: &World, after| event_page(&world.machine, zone, after);
-    assert!(asked(&world, EventId::default()).is_cut);
-    assert!(!asked(&world, upto).is_cut);
+    let page_after = |world: &World, after| event_page(&world.machine, zone, after);
+    assert!(page_after(&world, EventId::default()).is_cut);
+    assert!(!page_after(&world, upto).is_cut);
     world.execute(RetryIdentity::None, release("a", held));
-    let past = asked(&world, upto);
+    let past = page_after(&world, upto);
     assert_eq!(
         (event_kinds(&past.transitions), past.is_cut),
         (vec![LockEventKind::Released], false)
     );
-    assert!(asked(&world, EventId::default()).is_cut);
+    assert!(page_after(&world, EventId::default()).is_cut);
 }
 
 #[test]
@@ -283,6 +283,6 @@ fn long_keys_take_no_more_room_than_short_ones() {
         world.execute(RetryIdentity::None, give);
     }
     let history = world.machine.history(ZoneId::new(0)).unwrap();
-    let kept = history.events_after(begun).count();
-    assert!((most - a_page..=most).contains(&kept), "{kept} of {most}");
+    let retained = history.events_after(begun).count();
+    assert!((most - a_page..=most).contains(&retained), "{retained} of {most}");
 }

@@ -451,7 +451,7 @@ fn limits_have_bounds() {
     world.granted(RetryIdentity::None, job(&all));
     world.restart();
     world.set_limit("last", "n1, n2", 9);
-    let quota = |what| Refusal::Quota { what };
+    let quota = |table| Refusal::Quota { what: table };
     assert_eq!(world.refusal_of(job(&all)), quota(Table::Applying));
     assert_eq!(
         world.refusal_of(set("more", "x", None)),

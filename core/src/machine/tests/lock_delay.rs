@@ -251,9 +251,9 @@ fn a_session_that_is_closed_gives_back_only_what_it_still_had() {
     let session = world.session(600_000, "");
     world.granted(RetryIdentity::None, lease("x"));
     let own = |name| with_lock_delay(DELAY_MS, acquire(name, Exclusive, Lifetime::Session, 0));
-    let wanted = world.granted(numbered(session, 1, 0), own("a")).fence;
+    let revoked = world.granted(numbered(session, 1, 0), own("a")).fence;
     world.granted(numbered(session, 2, 0), own("b"));
-    world.execute_with_events(RetryIdentity::None, revoke("a", wanted, 600_000));
+    world.execute_with_events(RetryIdentity::None, revoke("a", revoked, 600_000));
     world.ms += 600_000 - 1;
     world.batch(&[(RetryIdentity::None, Operation::KeepAlive { session })]);
     world.ms += 1;
@@ -261,7 +261,7 @@ fn a_session_that_is_closed_gives_back_only_what_it_still_had() {
     let (answer, _) =
         world.execute_with_events(RetryIdentity::None, Operation::CloseSession { session });
     assert_eq!(answer, Answer::SessionClosed { session });
-    let by = lost(wanted, Exclusive, DELAY_MS);
+    let by = lost(revoked, Exclusive, DELAY_MS);
     assert_eq!(
         world.execute(RetryIdentity::None, lease("a")),
         refused_as_held(by)

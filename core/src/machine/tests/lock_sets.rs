@@ -218,7 +218,7 @@ fn limits_count_keys() {
         tickets: 1,
         ..Limits::default()
     });
-    let quota = |what| Answer::Refused(Refusal::Quota { what });
+    let quota = |table| Answer::Refused(Refusal::Quota { what: table });
     world.granted(RetryIdentity::None, claim(&AB, 0));
     let three = claim(&[AB[0], AB[1], ("c", Exclusive)], 0);
     let two = claim(&[("c", Exclusive), ("d", Exclusive)], 0);
@@ -268,14 +268,14 @@ fn what_is_no_claim_is_answered_and_changes_nothing() {
             names.iter().map(|n| path(n)).collect(),
         ),
     ];
-    for (what, keys) in bodies {
+    for (problem, keys) in bodies {
         let command = tests::forged(&keys);
         let mut world = World::new();
         let events = world.apply_entry(EntryKind::Batch, &[command]);
         let [Event::Answered { answer, .. }] = &events[..] else {
             panic!("{events:?}")
         };
-        assert_eq!(answer, &Answer::Refused(Refusal::Invalid { what }));
+        assert_eq!(answer, &Answer::Refused(Refusal::Invalid { what: problem }));
         assert_eq!(world.machine.locks_len(), 0);
     }
 }

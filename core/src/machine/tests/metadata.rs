@@ -25,8 +25,8 @@ fn tags(name: &str) -> Tags {
 }
 
 fn value(world: &World, name: &str) -> Option<(Bytes, Fence)> {
-    let card = world.inspect(name).card?;
-    Some((card.value, card.fence))
+    let metadata = world.inspect(name).card?;
+    Some((metadata.value, metadata.fence))
 }
 
 #[test]
@@ -118,8 +118,8 @@ fn a_zone_has_room_for_so_much() {
         ..write("b", b"")
     };
     let refused = world.execute(RetryIdentity::None, Operation::Write(too_much));
-    let what = answer::Table::Cards;
-    assert_eq!(refused, Answer::Refused(Refusal::Quota { what }));
+    let table = answer::Table::Cards;
+    assert_eq!(refused, Answer::Refused(Refusal::Quota { what: table }));
     apply_write(&mut world, write("b", b"1"));
     apply_write(&mut world, write("a", b"")); // a smaller value always has room
 }
@@ -218,9 +218,9 @@ fn a_grant_writes_the_value_of_its_claim_in_the_same_entry() {
     };
     let announced = |world: &World| {
         let view = world.machine.lock_view(zone, &key, world.machine.stamp());
-        let card = view.card.unwrap();
-        assert_eq!(card.fence, view.holders[0].fence);
-        (card.version, card.value)
+        let metadata = view.card.unwrap();
+        assert_eq!(metadata.fence, view.holders[0].fence);
+        (metadata.version, metadata.value)
     };
     let mut world = World::new();
     let first = world.granted(RetryIdentity::None, campaign("ann"));

@@ -31,8 +31,8 @@ fn what_passed_keeps_out_all_that_came_before() {
     );
     let behind = Refusal::FenceBehind { gate: late };
     assert_eq!(pass_gate(&mut world, Some(early)), Answer::Refused(behind));
-    let card = world.inspect("a").card.unwrap();
-    assert_eq!((card.gate, card.version), (late, Version::default()));
+    let metadata = world.inspect("a").card.unwrap();
+    assert_eq!((metadata.gate, metadata.version), (late, Version::default()));
     // A fence that was never granted would keep out every holder.
     let never = Answer::Refused(Refusal::NotHeld);
     assert_eq!(pass_gate(&mut world, Some(late.next())), never);
@@ -66,8 +66,8 @@ fn a_gate_is_no_state_of_what_is_written() {
     };
     pass_gate(&mut world, Some(fence));
     world.execute(RetryIdentity::None, write("", version));
-    let card = world.inspect("a").card.unwrap();
-    assert_eq!((card.gate, card.version), (fence, Version::default()));
+    let metadata = world.inspect("a").card.unwrap();
+    assert_eq!((metadata.gate, metadata.version), (fence, Version::default()));
 }
 
 #[test]
@@ -85,7 +85,7 @@ fn gates_have_their_share_of_the_zones_room() {
         let passed = world.execute(RetryIdentity::None, pass(name));
         assert_eq!(passed, Answer::Passed { gate: fence });
     }
-    let what = answer::Table::Cards;
-    let full = Answer::Refused(Refusal::Quota { what });
+    let table = answer::Table::Cards;
+    let full = Answer::Refused(Refusal::Quota { what: table });
     assert_eq!(world.execute(RetryIdentity::None, pass("c")), full);
 }

@@ -251,9 +251,9 @@ fn an_offer_outlives_a_shrink() {
 #[test]
 fn permits_out_of_bounds_are_no_claim() {
     let mut world = World::new();
-    let refused = |world: &mut World, mode, what| {
+    let refused = |world: &mut World, mode, problem| {
         let answer = world.execute(RetryIdentity::None, take("p", mode));
-        assert_eq!(answer, Answer::Refused(Refusal::Invalid { what }));
+        assert_eq!(answer, Answer::Refused(Refusal::Invalid { what: problem }));
         assert_eq!(world.machine.locks_len(), 0);
     };
     let n = "the number of permits must be from 1 to the capacity";

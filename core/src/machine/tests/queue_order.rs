@@ -155,8 +155,8 @@ fn a_claim_that_would_deadlock_by_overtaking_is_refused() {
         let Answer::Refused(Refusal::Deadlock { by }) = refused else {
             panic!("{threads:?}: {refused:?}")
         };
-        let told: Vec<&[u8]> = by.iter().map(|by| &*by.holder).collect();
-        assert_eq!(told, [b"h".as_slice(), b"h"]);
+        let holders: Vec<&[u8]> = by.iter().map(|by| &*by.holder).collect();
+        assert_eq!(holders, [b"h".as_slice(), b"h"]);
         world.queued(key(9), both);
     }
 }

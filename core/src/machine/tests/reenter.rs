@@ -286,9 +286,9 @@ fn a_grant_is_entered_only_so_often() {
     for seq in 1..=2 {
         world.granted(numbered(session, seq, 0), claim());
     }
-    let what = answer::Table::Entries;
+    let table = answer::Table::Entries;
     let refused = world.execute(numbered(session, 3, 0), claim());
-    assert_eq!(refused, Answer::Refused(Refusal::Quota { what }));
+    assert_eq!(refused, Answer::Refused(Refusal::Quota { what: table }));
     assert_eq!(world.inspect("a").holders[0].entered, 2);
 }
 

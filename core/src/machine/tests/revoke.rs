@@ -116,15 +116,15 @@ fn a_silent_holder_loses_a_revoked_lock_no_later_than_otherwise() {
 fn a_session_keeps_the_rest_and_hears_until_when_it_has_this_one() {
     let mut world = World::new();
     let session = world.session(10_000, "");
-    let wanted = acquire_in_session(&mut world, "a", 1, session);
-    let kept = acquire_in_session(&mut world, "b", 2, session);
-    world.execute_with_events(RetryIdentity::None, revoke("a", wanted, 12_000));
+    let revoked = acquire_in_session(&mut world, "a", 1, session);
+    let retained = acquire_in_session(&mut world, "b", 2, session);
+    world.execute_with_events(RetryIdentity::None, revoke("a", revoked, 12_000));
     for left in [4_000, 0, 0] {
         world.ms += 8_000;
-        assert_eq!(reported_revocations(&mut world, session), [(wanted, left)]);
+        assert_eq!(reported_revocations(&mut world, session), [(revoked, left)]);
     }
     assert_eq!(world.inspect("a").holders, []);
-    assert_eq!(world.inspect("b").holders[0].fence, kept);
+    assert_eq!(world.inspect("b").holders[0].fence, retained);
     world.granted(RetryIdentity::None, lease("a"));
 }
 
@@ -169,8 +169,8 @@ fn a_static_lock_is_only_taken_by_force() {
     let own = acquire("a", Exclusive, Lifetime::Static, 0);
     let fence = world.granted(RetryIdentity::None, own).fence;
     let not_leased = Answer::Refused(Refusal::NotLeased);
-    let asked = world.execute(RetryIdentity::None, revoke("a", fence, 0));
-    assert_eq!(asked, not_leased);
+    let answer = world.execute(RetryIdentity::None, revoke("a", fence, 0));
+    assert_eq!(answer, not_leased);
 }
 
 #[test]

@@ -114,8 +114,8 @@ fn without_a_report_a_session_lives_for_its_ttl() {
 #[test]
 fn only_servers_report_connections() {
     let (mut world, session) = connected();
-    let said = world.execute(key(1), Operation::Detach { session });
-    assert!(matches!(said, Answer::Refused(Refusal::Invalid { .. })));
+    let answer = world.execute(key(1), Operation::Detach { session });
+    assert!(matches!(answer, Answer::Refused(Refusal::Invalid { .. })));
     let other = world.session(TTL_MS, "");
     let left = apply_server_report(&mut world, 1, Operation::Detach { session: other });
     assert_eq!(left, TTL_MS, "the session does not depend on connections");

@@ -195,14 +195,14 @@ fn sessions_are_listed_with_their_contents() {
 fn a_session_shows_the_time_since_its_last_keep_alive() {
     let mut world = World::new();
     let session = world.session(60_000, "ann");
-    let last_heard_ms = |world: &World| {
+    let idle_ms = |world: &World| {
         let (zone, now) = (ZoneId::new(0), world.machine.stamp());
         let view = world.machine.session_view(zone, session, now).unwrap();
         view.last_heard_ms
     };
     world.advance(7000);
-    assert_eq!(last_heard_ms(&world), Some(7000));
+    assert_eq!(idle_ms(&world), Some(7000));
     world.execute(RetryIdentity::None, Operation::KeepAlive { session });
     world.advance(2000);
-    assert_eq!(last_heard_ms(&world), Some(2000));
+    assert_eq!(idle_ms(&world), Some(2000));
 }

@@ -19,12 +19,12 @@ impl World {
         session: Option<SessionId>,
         request: u64,
     ) -> Answer {
-        let unheard = UndeliveredGrant {
+        let undelivered = UndeliveredGrant {
             fence,
             session,
             request,
         };
-        self.execute_with_events(RetryIdentity::None, Operation::Unheard(unheard))
+        self.execute_with_events(RetryIdentity::None, Operation::Unheard(undelivered))
             .0
     }
 
@@ -36,7 +36,7 @@ impl World {
 /// The client is gone, or it retries with its key.
 #[test]
 fn a_static_grant_that_no_client_heard_of_ends_unless_it_is_asked_for_again() {
-    let kept = u64::try_from(POSITION_RETENTION.as_millis()).unwrap();
+    let retention_ms = u64::try_from(POSITION_RETENTION.as_millis()).unwrap();
     for (waits, comes_back) in [(false, false), (false, true), (true, false), (true, true)] {
         let mut world = World::new();
         let (fence, request) = if waits {
@@ -51,11 +51,11 @@ fn a_static_grant_that_no_client_heard_of_ends_unless_it_is_asked_for_again() {
         };
         world.node = 2;
         world.report_undelivered(fence, None, request);
-        world.advance(2 * kept);
+        world.advance(2 * retention_ms);
         assert!(world.is_held(), "reports of other servers do not count");
         world.node = 1;
         world.report_undelivered(fence, None, request);
-        world.advance(kept - 1);
+        world.advance(retention_ms - 1);
         assert!(world.is_held());
         if comes_back {
             let again = world.execute(key(1), static_claim(0));
@@ -66,7 +66,7 @@ fn a_static_grant_that_no_client_heard_of_ends_unless_it_is_asked_for_again() {
             );
             world.report_undelivered(fence, None, request);
         }
-        world.advance(2 * kept);
+        world.advance(2 * retention_ms);
         assert_eq!(world.is_held(), comes_back);
     }
 }
@@ -75,8 +75,8 @@ fn a_static_grant_that_no_client_heard_of_ends_unless_it_is_asked_for_again() {
 /// connection reports its own answer.
 #[test]
 fn a_static_grant_ends_once_no_client_got_any_of_its_answers() {
-    let kept = u64::try_from(POSITION_RETENTION.as_millis()).unwrap();
-    for heard in [None, Some(0), Some(1), Some(2)] {
+    let retention_ms = u64::try_from(POSITION_RETENTION.as_millis()).unwrap();
+    for delivered in [None, Some(0), Some(1), Some(2)] {
         let mut world = World::new();
         let fence = world.granted(key(1), static_claim(0)).fence;
         let mut requests = vec![(1, world.seq)];
@@ -86,14 +86,14 @@ fn a_static_grant_ends_once_no_client_got_any_of_its_answers() {
             requests.push((node, world.seq));
         }
         for (nth, (node, request)) in requests.into_iter().enumerate() {
-            if heard != Some(nth) {
+            if delivered != Some(nth) {
                 world.node = node;
                 world.report_undelivered(fence, None, request);
                 world.report_undelivered(fence, None, request);
             }
         }
-        world.advance(kept);
-        assert_eq!(world.is_held(), heard.is_some(), "{heard:?}");
+        world.advance(retention_ms);
+        assert_eq!(world.is_held(), delivered.is_some(), "{delivered:?}");
     }
 }
 
@@ -155,12 +155,12 @@ fn a_static_grant_that_its_session_did_not_hear_of_lives_with_the_session() {
         requests.push(world.seq);
     }
     let (fence, request) = (fences[1], requests[1]);
-    let told = world.report_undelivered(fence, Some(session), request);
-    assert!(matches!(told, Answer::Renewed { .. }), "{told:?}");
+    let answer = world.report_undelivered(fence, Some(session), request);
+    assert!(matches!(answer, Answer::Renewed { .. }), "{answer:?}");
     assert_eq!(world.grants(session), fences);
     let again = Answer::Refused(Refusal::NotHeld);
-    let told = world.report_undelivered(fence, Some(session), request);
-    assert_eq!(told, again, "once");
+    let answer = world.report_undelivered(fence, Some(session), request);
+    assert_eq!(answer, again, "once");
     let written = snapshots::WrittenSnapshot::from_machine(&mut world.machine);
     world.machine = written.restored(Limits::default(), 7).unwrap();
     assert_eq!(world.grants(session), fences);

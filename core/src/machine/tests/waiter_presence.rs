@@ -78,14 +78,14 @@ fn a_claim_with_a_key_keeps_its_position_for_a_while_and_no_lock_waits_for_it() 
         world.release_holder(alice),
         [Event::Offered { ticket: living }]
     );
-    let kept = u64::try_from(POSITION_RETENTION.as_millis()).unwrap();
+    let retention_ms = u64::try_from(POSITION_RETENTION.as_millis()).unwrap();
     let confirm = || Operation::Confirm { ticket: living };
     let (answer, _) = world.execute_with_events(RetryIdentity::None, confirm());
     let offered = Answer::Offered { ticket: living };
     assert_eq!(answer, offered, "another server has the client");
     world.node = 2;
     world.execute_with_events(RetryIdentity::None, confirm());
-    world.advance(kept - 1);
+    world.advance(retention_ms - 1);
     assert_eq!(world.queue(), [gone]);
     assert!(world.advance(1).contains(&cancelled(gone)));
 }
@@ -287,7 +287,7 @@ fn a_conversion_stands_before_others_though_its_caller_left() {
 /// share the lock again after a while.
 #[test]
 fn a_conversion_is_kept_for_a_while_for_a_server_that_hangs() {
-    let kept = u64::try_from(POSITION_RETENTION.as_millis()).unwrap();
+    let retention_ms = u64::try_from(POSITION_RETENTION.as_millis()).unwrap();
     for is_dead in [false, true] {
         let mut world = World::new();
         let shared = || acquire("a", Shared, Lifetime::Static, 0);
@@ -297,7 +297,7 @@ fn a_conversion_is_kept_for_a_while_for_a_server_that_hangs() {
             convert(one, &[("a", Exclusive)], WAIT_MS),
         );
         assert_eq!(world.release_holder(two), [Event::Offered { ticket }]);
-        assert_eq!(world.advance(kept - 1), []);
+        assert_eq!(world.advance(retention_ms - 1), []);
         if is_dead {
             assert_eq!(world.advance(1), [cancelled(ticket)]);
             world.granted(RetryIdentity::None, shared());
@@ -365,8 +365,8 @@ fn a_claim_whose_server_forgot_its_offer_ends() {
     );
     let passed = Event::PassedOver { ticket: named };
     assert_eq!(world.advance(ANSWER_MS), [cancelled(nameless), passed]);
-    let kept = u64::try_from(POSITION_RETENTION.as_millis()).unwrap();
-    assert_eq!(world.advance(kept - 1), []);
+    let retention_ms = u64::try_from(POSITION_RETENTION.as_millis()).unwrap();
+    assert_eq!(world.advance(retention_ms - 1), []);
     assert_eq!(world.advance(1), [cancelled(named)]);
 }
 

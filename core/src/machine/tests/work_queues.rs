@@ -396,8 +396,8 @@ fn a_full_queue_refuses_a_push_and_still_takes_a_replacement() {
     });
     world.queued(RetryIdentity::None, wait(""));
     world.queued(RetryIdentity::None, wait(""));
-    let what = Table::Selectors;
-    assert_eq!(world.refusal_of(wait("a=any")), Refusal::Quota { what });
+    let table = Table::Selectors;
+    assert_eq!(world.refusal_of(wait("a=any")), Refusal::Quota { what: table });
 }
 
 #[test]

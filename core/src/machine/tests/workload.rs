@@ -254,7 +254,7 @@ impl Workload {
         let now = self.machine.stamp();
         let view = self.machine.lock_view(ZoneId::new(0), &key, now);
         let holder = view.holders.first().filter(|_| b % 4 == 1);
-        let version = view.card.map_or(Version::default(), |card| card.version);
+        let version = view.card.map_or(Version::default(), |metadata| metadata.version);
         let change = |bit: u8, to| (c >> bit & 1 == 0).then(|| tags(to));
         Operation::Write(Write {
             key,

@@ -254,13 +254,13 @@ impl ZoneHistory {
     }
 
     /// The average time between the last grants of a lock, and the time of the latest one. It
-    /// checks at most `looks` events.
+    /// checks at most `scan_max` events.
     pub(crate) fn grant_interval(
         &self,
         key: &[u8],
-        looks: usize,
+        scan_max: usize,
     ) -> Option<(Duration, ClusterTime)> {
-        let last = self.heads.iter().rev().take(looks);
+        let last = self.heads.iter().rev().take(scan_max);
         let last = last.inspect(|_| self.visits.add(1));
         let granted =
             last.filter(|head| head.what == LockEventKind::Granted && self.key(head) == key);
@@ -325,11 +325,11 @@ impl ZoneHistory {
             1
         };
         let len: usize = texts.iter().map(|text| text.len()).sum();
-        let has_room = |page: &Vec<u8>| page.len() + len <= HISTORY_PAGE_BYTES;
-        if !self.pages.back().is_some_and(has_room) {
+        let fits = |page: &Vec<u8>| page.len() + len <= HISTORY_PAGE_BYTES;
+        if !self.pages.back().is_some_and(fits) {
             // Only the first page grows, since most zones have few events.
-            let room = self.pages.back().map_or(0, |_| HISTORY_PAGE_BYTES);
-            self.pages.push_back(Vec::with_capacity(room));
+            let capacity = self.pages.back().map_or(0, |_| HISTORY_PAGE_BYTES);
+            self.pages.push_back(Vec::with_capacity(capacity));
         }
         let page = self.page_first + self.pages.len() - 1;
         let mut at = 0;
@@ -378,18 +378,18 @@ impl Machine {
     pub(in crate::machine) fn record_grant_event(
         &mut self,
         at: Ref<Grant>,
-        what: LockEventKind,
+        kind: LockEventKind,
         cause: Option<&Cause>,
     ) {
-        self.record_grant_event_for(at, what, cause, |_| true);
-        self.record_hold_time(at, what);
+        self.record_grant_event_for(at, kind, cause, |_| true);
+        self.record_hold_time(at, kind);
     }
 
     /// Records an event for some locks of a grant.
     pub(in crate::machine) fn record_grant_event_for(
         &mut self,
         at: Ref<Grant>,
-        what: LockEventKind,
+        kind: LockEventKind,
         cause: Option<&Cause>,
         which: impl Fn(Ref<Lock>) -> bool,
     ) {
@@ -397,11 +397,11 @@ impl Machine {
         self.record_in_history(zone, |machine, history| {
             let grant = machine.grants.at(at);
             let is_lost = matches!(
-                what,
+                kind,
                 LockEventKind::Expired | LockEventKind::Forced | LockEventKind::Killed
             );
             let event = ClaimEvent {
-                what,
+                what: kind,
                 claim: Claim::Grant(grant.fence),
                 delay_ms: if is_lost { grant.delay_ms } else { 0 },
                 holder: machine.holder_name(grant),
@@ -455,59 +455,59 @@ impl Machine {
     }
 
     /// Records an event for all locks of a waiting claim.
-    pub(in crate::machine) fn record_ticket_event(&mut self, at: Ref<Ticket>, what: LockEventKind) {
-        self.record_ticket_event_for(at, what, |_| true);
+    pub(in crate::machine) fn record_ticket_event(&mut self, at: Ref<Ticket>, kind: LockEventKind) {
+        self.record_ticket_event_for(at, kind, |_| true);
     }
 
     /// Records an event for some locks of a waiting claim.
     pub(in crate::machine) fn record_ticket_event_for(
         &mut self,
         at: Ref<Ticket>,
-        what: LockEventKind,
+        kind: LockEventKind,
         which: impl Fn(Ref<Lock>) -> bool,
     ) {
         let zone = self.tickets.at(at).zone;
         self.record_in_history(zone, |machine, history| {
             let ticket = machine.tickets.at(at);
             let event = ClaimEvent {
-                what,
+                what: kind,
                 claim: Claim::Ticket(ticket.id),
                 delay_ms: 0,
                 holder: machine.waiter_name(ticket),
                 cause: None,
             };
-            if let Some(asked) = ticket
+            if let Some(requested) = ticket
                 .requested_locks()
-                .filter(|asked| asked.indirect().is_some())
+                .filter(|requested| requested.indirect().is_some())
             {
-                for part in asked.iter() {
+                for part in requested.iter() {
                     history.push(&event, part.key.as_bytes(), part.mode, machine);
                 }
                 return;
             }
-            let wanted = machine.wanted_locks(ticket);
-            for wanted in wanted.filter(|wanted| which(wanted.lock)) {
-                let lock = machine.locks.at(wanted.lock);
-                let mode = machine.locks.mode_of(lock, wanted.packed_mode);
+            let claimed = machine.wanted_locks(ticket);
+            for claimed in claimed.filter(|claimed| which(claimed.lock)) {
+                let lock = machine.locks.at(claimed.lock);
+                let mode = machine.locks.mode_of(lock, claimed.packed_mode);
                 history.push(&event, &lock.key, mode, machine);
             }
         });
     }
 
-    fn record_in_history(&mut self, zone: ZoneId, tell: impl FnOnce(&Self, &mut ZoneHistory)) {
+    fn record_in_history(&mut self, zone: ZoneId, append: impl FnOnce(&Self, &mut ZoneHistory)) {
         let mut histories = core::mem::take(&mut self.histories);
         let (forgotten, zones) = (histories.since, histories.of.len());
         // This is the final size, plus one claim. Growing in the middle of an entry would take
         // milliseconds.
-        let room = self.limits.history / (zones + 1) + CLAIM_KEYS_MAX;
+        let capacity = self.limits.history / (zones + 1) + CLAIM_KEYS_MAX;
         let begin = || ZoneHistory {
-            heads: VecDeque::with_capacity(room),
+            heads: VecDeque::with_capacity(capacity),
             forgotten,
             ..ZoneHistory::default()
         };
         let history = histories.of.entry(zone).or_insert_with(begin);
         let before = history.noted;
-        tell(self, history);
+        append(self, history);
         histories.noted += history.noted - before;
         if histories.of.len() > zones {
             // With another zone, each one has a smaller share.

@@ -36,11 +36,11 @@ impl LockEventKind {
 
 impl Machine {
     /// Records an event of a grant, if it ends the grant.
-    pub(in crate::machine) fn record_hold_time(&mut self, at: Ref<Grant>, what: LockEventKind) {
-        if what.is_grant_end() {
+    pub(in crate::machine) fn record_hold_time(&mut self, at: Ref<Grant>, kind: LockEventKind) {
+        if kind.is_grant_end() {
             let grant = self.grants.at(at);
             let (zone, held) = (grant.zone, self.stamp.since(grant.since));
-            self.ended.push(EndedGrant { zone, what, held });
+            self.ended.push(EndedGrant { zone, what: kind, held });
         }
     }
 

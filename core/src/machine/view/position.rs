@@ -39,8 +39,8 @@ impl Machine {
         let eta_ms = self
             .estimate_wait(ticket, now)
             .map(crate::machine::lock::grant::millis_rounded_down);
-        let place = self.position_view_without_eta(zone, id, now)?;
-        Some(PositionView { eta_ms, ..place })
+        let view = self.position_view_without_eta(zone, id, now)?;
+        Some(PositionView { eta_ms, ..view })
     }
 
     /// Like [`Self::position_view`], without the estimate. That is expensive, and this function is for
@@ -95,14 +95,14 @@ impl Machine {
             entries.sort_by_key(|(at, _)| self.queues.rank(*at));
             entries.truncate(1);
         }
-        for (at, place) in entries {
-            let lock = self.locks.at(self.queues.at(place.queue).lock);
+        for (at, entry) in entries {
+            let lock = self.locks.at(self.queues.at(entry.queue).lock);
             let before = |at| self.queues.previous_entry(at);
             let nearest = successors(before(at), |at| before(*at)).take(AHEAD_SHOWN_MAX);
-            for place in nearest.map(|at| self.queues.entry(at)) {
-                let other = self.tickets.at(place.ticket);
+            for entry in nearest.map(|at| self.queues.entry(at)) {
+                let other = self.tickets.at(entry.ticket);
                 if self.is_ticket_alive(other) {
-                    let view = || self.waiter_view(lock, other, place, now);
+                    let view = || self.waiter_view(lock, other, entry, now);
                     ahead.entry(other.queue_key()).or_insert_with(view);
                 }
             }
@@ -115,10 +115,10 @@ impl Machine {
     /// one of the locks is enough.
     fn estimate_wait(&self, ticket: &Ticket, now: ClusterTime) -> Option<Duration> {
         let history = self.history(ticket.zone)?;
-        let looks = PACE_EVENTS_MAX / self.queues.entries_of(ticket).count().max(1);
-        let entries = self.queues.entries_of(ticket).map(|(at, place)| {
-            let lock = self.locks.at(self.queues.at(place.queue).lock);
-            let (pace, newest) = history.grant_interval(&lock.key, looks)?;
+        let scan_max = PACE_EVENTS_MAX / self.queues.entries_of(ticket).count().max(1);
+        let entries = self.queues.entries_of(ticket).map(|(at, entry)| {
+            let lock = self.locks.at(self.queues.at(entry.queue).lock);
+            let (pace, newest) = history.grant_interval(&lock.key, scan_max)?;
             // The present holder may keep the lock longer than usual. The claims in between still
             // need their full time.
             let present = pace.saturating_sub(now.since(newest));

@@ -88,15 +88,15 @@ impl Machine {
         at: Ref<QueueEntry>,
         entry: &QueueEntry,
     ) -> Vec<BlockerView> {
-        let wanted = WantedLock {
+        let claimed = WantedLock {
             lock: self.queues.at(entry.queue).lock,
             packed_mode: entry.packed_mode,
             old: entry.old,
         };
-        if self.can_take_now(ticket.queue_key(), wanted) {
+        if self.can_take_now(ticket.queue_key(), claimed) {
             return Vec::new();
         }
-        let lock = self.locks.at(wanted.lock);
+        let lock = self.locks.at(claimed.lock);
         let holders = self.grants.holders(lock).take(BLOCKERS_SOUGHT_MAX);
         let others = holders.filter(|(grant, hold)| {
             Some(hold.grant) != ticket.converted_grant() && self.is_grant_alive(grant)

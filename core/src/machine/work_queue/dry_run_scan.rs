@@ -94,8 +94,8 @@ impl Machine {
         let Operation::Acquire(acquire) = &command.operation else {
             return Poll::Ready(self.dry_run(command));
         };
-        let asked = acquire.requested_locks();
-        let workers = (command.zone, &asked.last().key);
+        let requested = acquire.requested_locks();
+        let workers = (command.zone, &requested.last().key);
         let Some(begun) = scan else {
             let outcome = self.dry_run(command);
             if outcome == DryRun::Fail(Refusal::Outdated) {

@@ -173,7 +173,7 @@ impl Machine {
         let is_known = !search.findings.is_empty() && self.items.kind_of(zone, workers).is_some();
         for finding in search.findings {
             match finding {
-                SearchFinding::Closed(group, room) => self.items.set_availability(group, room),
+                SearchFinding::Closed(group, availability) => self.items.set_availability(group, availability),
                 SearchFinding::Surplus(group) => self.unpark_one_channel(group),
                 SearchFinding::Rejected(item) if is_known => self.complete_verdicts(item),
                 SearchFinding::Rejected(_) => {}
@@ -240,8 +240,8 @@ impl Machine {
 
     /// Lets the channel of a next item wait at a lock.
     pub(super) fn park_channel(&mut self, at: Ref<Item>, lock: &Key) {
-        let room = self.lock_availability(self.items.at(at).zone, lock);
-        self.items.park_channel(at, lock, room);
+        let availability = self.lock_availability(self.items.at(at).zone, lock);
+        self.items.park_channel(at, lock, availability);
     }
 
     /// The channel that a worker gets, with the counters of its limits.
@@ -353,10 +353,10 @@ impl Machine {
         let mut open = Vec::new();
         for at in queue.groups_with_availability(needed) {
             let blocker = &self.items.group(at).blocker;
-            let room = self.lock_availability(queue.zone, blocker);
-            if room < needed {
+            let availability = self.lock_availability(queue.zone, blocker);
+            if availability < needed {
                 self.check_counter_decided(queue.zone, blocker)?;
-                search.record_finding(SearchFinding::Closed(at, room), 1)?;
+                search.record_finding(SearchFinding::Closed(at, availability), 1)?;
                 continue;
             }
             if open.len() >= GROUPS_MERGED {
@@ -414,7 +414,7 @@ impl Machine {
     ) -> LockAvailability {
         let found = self.locks.find(zone, key.as_bytes());
         let lock = found.map(|at| self.locks.at(at));
-        let has_room = if is_counter(key.as_bytes()) {
+        let is_available = if is_counter(key.as_bytes()) {
             let limit = self
                 .rules
                 .get(zone, reserved_text(key.as_bytes(), LIMIT_NAME));
@@ -426,7 +426,7 @@ impl Machine {
         let front = lock.and_then(|lock| self.queues.next_to_serve(self.queues.for_lock(lock)?));
         let front = front.map(|at| self.ticket_at(at));
         match front.filter(|claim| !claim.is_passed_over()) {
-            _ if !has_room => LockAvailability::None,
+            _ if !is_available => LockAvailability::None,
             Some(claim) => LockAvailability::Before(claim.queue_key()),
             None => LockAvailability::All,
         }

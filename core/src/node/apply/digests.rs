@@ -74,13 +74,13 @@ impl Digests {
 
     fn on_peer_digest(&mut self, now: HostTime, (from, boot): (NodeId, Boot), digest: StateDigest) {
         let last = self.last;
-        let mut heard = self.heard.get(&from).copied().unwrap_or_default();
-        if boot < heard.boot {
+        let mut peer = self.heard.get(&from).copied().unwrap_or_default();
+        if boot < peer.boot {
             return; // a late message
         }
-        if boot > heard.boot {
-            let agreed = heard.agreed;
-            heard = PeerDigest {
+        if boot > peer.boot {
+            let agreed = peer.agreed;
+            peer = PeerDigest {
                 boot,
                 agreed,
                 ..PeerDigest::default()
@@ -88,18 +88,18 @@ impl Digests {
         }
         // The earliest digest is kept. Otherwise a peer that is always ahead would never be
         // compared.
-        let theirs = heard.ahead.take().unwrap_or(digest);
+        let theirs = peer.ahead.take().unwrap_or(digest);
         if theirs.slot > last {
-            heard.ahead = Some(theirs);
+            peer.ahead = Some(theirs);
         } else {
             match self.compare(theirs) {
-                Some(true) => (heard.agreed, heard.differs) = (Some(theirs.slot), None),
-                Some(false) => heard.differs = heard.differs.or(Some(theirs.slot)),
+                Some(true) => (peer.agreed, peer.differs) = (Some(theirs.slot), None),
+                Some(false) => peer.differs = peer.differs.or(Some(theirs.slot)),
                 None => {}
             }
         }
-        heard.at = now;
-        self.heard.insert(from, heard);
+        peer.at = now;
+        self.heard.insert(from, peer);
         let is_alone = self.is_outvoted(now);
         self.alone = is_alone.then(|| self.alone.unwrap_or(now));
     }
@@ -112,11 +112,11 @@ impl Digests {
     /// even if it is gone by now. A peer that is connected and has not differed counts too, as it
     /// may still agree.
     fn is_outvoted(&self, now: HostTime) -> bool {
-        let heard = || self.heard.values();
-        let differ = heard().filter(|heard| heard.is_recent(now) && heard.differs.is_some());
-        let at = differ.clone().filter_map(|heard| heard.differs).max();
-        let stand_by = heard().filter(|heard| {
-            heard.differs.is_none() && (heard.is_recent(now) || heard.agreed >= at)
+        let peer = || self.heard.values();
+        let differ = peer().filter(|peer| peer.is_recent(now) && peer.differs.is_some());
+        let at = differ.clone().filter_map(|peer| peer.differs).max();
+        let stand_by = peer().filter(|peer| {
+            peer.differs.is_none() && (peer.is_recent(now) || peer.agreed >= at)
         });
         differ.count() > stand_by.count()
     }
@@ -128,9 +128,9 @@ impl Digests {
     }
 
     pub(in crate::node) fn agreeing_peer_count(&self) -> usize {
-        let heard = self.heard.values();
-        heard
-            .filter(|heard| heard.agreed.is_some() && heard.differs.is_none())
+        let peer = self.heard.values();
+        peer
+            .filter(|peer| peer.agreed.is_some() && peer.differs.is_none())
             .count()
     }
 }

@@ -21,12 +21,12 @@ impl Request {
     /// What it takes to check and propose the request. A plain one costs 1. Queries have a budget in
     /// the node.
     pub fn cost(&self) -> usize {
-        let ask = self.ask.inner();
+        let request = self.ask.inner();
         let is_signed = self.claimant.is_some()
-            || ask.proof().is_some_and(|(proof, _)| proof.bound.is_some())
-            || matches!(ask, ClientRequest::Convert(convert) if convert.bound.is_some())
-            || matches!(ask, ClientRequest::Write { proof: Some(proof), .. } if proof.bound.is_some());
-        let keys = if let ClientRequest::Acquire(acquire) = ask {
+            || request.proof().is_some_and(|(proof, _)| proof.bound.is_some())
+            || matches!(request, ClientRequest::Convert(convert) if convert.bound.is_some())
+            || matches!(request, ClientRequest::Write { proof: Some(proof), .. } if proof.bound.is_some());
+        let keys = if let ClientRequest::Acquire(acquire) = request {
             acquire.parts.count()
         } else {
             0

@@ -52,9 +52,9 @@ impl Convert {
 
 /// Locks as text for a signature: each in quotes, with its mode.
 fn modes_signing_text(parts: &LockSet) -> String {
-    let mut said = String::new();
+    let mut text = String::new();
     for part in parts.iter() {
-        let between = if said.is_empty() { "" } else { " " };
+        let between = if text.is_empty() { "" } else { " " };
         let how = if let Mode::Permits { n, capacity } = part.mode {
             format!("{n}/{capacity}")
         } else {
@@ -62,9 +62,9 @@ fn modes_signing_text(parts: &LockSet) -> String {
         };
         let name = part.key.to_string().replace('\\', "\\\\");
         let name = name.replace('"', "\\\"");
-        said += &format!("{between}\"{name}\" {how}");
+        text += &format!("{between}\"{name}\" {how}");
     }
-    said
+    text
 }
 
 /// The text that a client signs to take these locks with `key`: `take "a" exclusive <key>`.
@@ -78,9 +78,9 @@ impl Request {
         let (Some(by), ClientRequest::Acquire(claim)) = (&self.claimant, self.ask.inner()) else {
             return false;
         };
-        let said = claim_signing_text(&claim.parts, &by.key);
+        let text = claim_signing_text(&claim.parts, &by.key);
         by.signature
-            .is_some_and(|signature| !by.key.has_signed_bytes(said.as_bytes(), &signature))
+            .is_some_and(|signature| !by.key.has_signed_bytes(text.as_bytes(), &signature))
     }
 }
 
@@ -90,12 +90,12 @@ pub fn write_signing_text(write: &Write) -> String {
     let hex =
         |value: &Bytes| -> String { value.iter().map(|byte| format!("{byte:02x}")).collect() };
     let (labels, taints) = (write.labels.as_ref(), write.taints.as_ref());
-    let mut said = Vec::new();
-    said.extend(write.expect.map(|version| format!("version={version}")));
-    said.extend(write.value.iter().map(|of| format!("value={}", hex(of))));
-    said.extend(labels.map(|labels| format!("labels={labels}")));
-    said.extend(taints.map(|taints| format!("taints={taints}")));
-    said.join(" ")
+    let mut fields = Vec::new();
+    fields.extend(write.expect.map(|version| format!("version={version}")));
+    fields.extend(write.value.iter().map(|of| format!("value={}", hex(of))));
+    fields.extend(labels.map(|labels| format!("labels={labels}")));
+    fields.extend(taints.map(|taints| format!("taints={taints}")));
+    fields.join(" ")
 }
 
 /// A grant, and the proof that the caller has it.
@@ -225,10 +225,10 @@ impl ClientRequest {
     /// The request with a signature by this private key. None if it carries no proof, or one that
     /// is bound to another key.
     pub fn signed(&self, by: &PrivateKey) -> Option<Self> {
-        let mut ask = self.clone();
-        if let Some((proof, act)) = ask.proof_mut() {
+        let mut request = self.clone();
+        if let Some((proof, act)) = request.proof_mut() {
             *proof = proof.signed(by, act)?;
-        } else if let Self::Convert(convert) = &mut ask {
+        } else if let Self::Convert(convert) = &mut request {
             let signed = convert
                 .proof()
                 .signed(by, SignedAction::Convert(&convert.said()));
@@ -236,19 +236,19 @@ impl ClientRequest {
         } else if let Self::Write {
             write,
             proof: Some(proof),
-        } = &mut ask
+        } = &mut request
         {
             *proof = proof.signed(by, SignedAction::Write(&write_signing_text(write)))?;
         } else if let Self::Read(Query::Verify(verify)) | Self::Stale(Query::Verify(verify)) =
-            &mut ask
+            &mut request
             && verify.bound.is_none()
         {
             verify.bound = Some(by.public());
-        } else if let Self::Explain { ask, .. } = &mut ask {
-            **ask = ask.signed(by)?;
+        } else if let Self::Explain { ask: request, .. } = &mut request {
+            **request = request.signed(by)?;
         } else {
             return None;
         }
-        Some(ask)
+        Some(request)
     }
 }

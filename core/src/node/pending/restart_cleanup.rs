@@ -58,8 +58,8 @@ impl Node {
     pub(in crate::node) fn abandon_pre_restart_tickets(&mut self) {
         self.propose_first_command();
         while self.pending.command_count() < OPEN_MAX
-            && let RestartCleanup::Known(places) = &mut self.earlier
-            && let Some((zone, ticket)) = places.pop()
+            && let RestartCleanup::Known(tickets) = &mut self.earlier
+            && let Some((zone, ticket)) = tickets.pop()
         {
             self.propose_callers_left((zone, ticket), 0, false);
         }

@@ -118,9 +118,9 @@ impl Node {
         &mut self,
         zone: ZoneId,
         tag: Tag,
-        ask: &ClientRequest,
+        request: &ClientRequest,
     ) {
-        let ClientRequest::KeepAlive { session } = ask else {
+        let ClientRequest::KeepAlive { session } = request else {
             return;
         };
         // A session that this server does not know yet may depend on this connection, too.

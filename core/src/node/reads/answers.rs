@@ -34,7 +34,7 @@ impl Node {
         let (identity, zone) = (&ready.by.0, ready.by.1);
         let sight = match self.visible_locks_for_query((identity, zone), &ready.query) {
             Ok(sight) => sight,
-            Err(why) => return Poll::Ready(Reply::Failed(why)),
+            Err(failure) => return Poll::Ready(Reply::Failed(failure)),
         };
         // The reader may have lost the right to see what the search has found.
         let change = self.machine.shared_config().version().change;
@@ -75,9 +75,9 @@ impl Node {
             }
             Query::Position { ticket } => {
                 budget.charge(PACE_EVENTS_MAX / 4);
-                let place = self.machine.position_view(zone, *ticket, stamp);
-                let place = place.filter(|_| !self.is_ticket_hidden((identity, zone), *ticket));
-                Reply::Position { place, slot, stamp }
+                let position = self.machine.position_view(zone, *ticket, stamp);
+                let position = position.filter(|_| !self.is_ticket_hidden((identity, zone), *ticket));
+                Reply::Position { place: position, slot, stamp }
             }
             Query::Explain(command) => {
                 ready!(self.dry_run_reply(command, reader, progress, budget))

@@ -37,27 +37,27 @@ impl QueryScheduler {
         !self.ready.is_empty()
     }
 
-    pub(super) fn insert(&mut self, place: QueryPosition, tag: Tag, is_congested: bool) {
-        self.queued.insert(place, tag);
+    pub(super) fn insert(&mut self, position: QueryPosition, tag: Tag, is_congested: bool) {
+        self.queued.insert(position, tag);
         if !is_congested {
-            self.ready.insert((place.zone, place.caller));
+            self.ready.insert((position.zone, position.caller));
         }
     }
 
-    pub(super) fn remove(&mut self, place: QueryPosition) {
-        self.queued.remove(&place);
-        if self.first_query_of(place.zone, place.caller).is_none() {
-            self.ready.remove(&(place.zone, place.caller));
+    pub(super) fn remove(&mut self, position: QueryPosition) {
+        self.queued.remove(&position);
+        if self.first_query_of(position.zone, position.caller).is_none() {
+            self.ready.remove(&(position.zone, position.caller));
         }
     }
 
     fn first_query_of(&self, zone: ZoneId, caller: Caller) -> Option<Tag> {
-        let place = |arrival| QueryPosition {
+        let position = |arrival| QueryPosition {
             caller,
             zone,
             arrival,
         };
-        let (_, tag) = self.queued.range(place(0)..=place(u64::MAX)).next()?;
+        let (_, tag) = self.queued.range(position(0)..=position(u64::MAX)).next()?;
         Some(*tag)
     }
 
@@ -86,8 +86,8 @@ impl QueryScheduler {
 
     pub(super) fn set_congested(&mut self, conn: u64, is_congested: bool) {
         let first_from = |from: Bound<QueryPosition>| {
-            let (place, _) = self.queued.range((from, Unbounded)).next()?;
-            (place.caller.0 == conn).then_some(*place)
+            let (position, _) = self.queued.range((from, Unbounded)).next()?;
+            (position.caller.0 == conn).then_some(*position)
         };
         let first = first_from(Included(QueryPosition {
             caller: (conn, Principal::default()),
@@ -95,7 +95,7 @@ impl QueryScheduler {
         }));
         let arrival = u64::MAX;
         let next =
-            |place: &QueryPosition| first_from(Excluded(QueryPosition { arrival, ..*place }));
+            |position: &QueryPosition| first_from(Excluded(QueryPosition { arrival, ..*position }));
         for QueryPosition { caller, zone, .. } in successors(first, next) {
             if is_congested {
                 self.ready.remove(&(zone, caller));

@@ -23,13 +23,13 @@ fn send(reads: &mut PendingReads, nonce: u64, ms: u64) {
 #[test]
 fn each_try_has_twice_the_time_until_one_is_answered() {
     let mut reads = PendingReads::new(Boot::new(1));
-    let mut is_asked_again = |nonce, sent, ms| {
+    let mut is_retried = |nonce, sent, ms| {
         send(&mut reads, nonce, sent);
         reads.requeue_overdue(at(ms));
         reads.batches.remove(&nonce).is_none()
     };
-    assert!(!is_asked_again(1, 0, 249) && is_asked_again(2, 0, 250));
-    assert!(!is_asked_again(3, 250, 749) && is_asked_again(4, 250, 750));
+    assert!(!is_retried(1, 0, 249) && is_retried(2, 0, 250));
+    assert!(!is_retried(3, 250, 749) && is_retried(4, 250, 750));
     send(&mut reads, 5, 750);
     reads.on_read_index(5, (Slot::new(1), ClusterTime::ZERO), at(1_150));
     assert_eq!(reads.patience, Duration::from_millis(800));
@@ -41,17 +41,17 @@ fn each_try_has_twice_the_time_until_one_is_answered() {
 fn zones_take_turns_and_so_do_the_connections_of_a_zone() {
     let mut turns = round_robin::QueryScheduler::default();
     let all = [(1, 1), (1, 1), (1, 1), (1, 2), (1, 2), (2, 1), (2, 1)];
-    let place = |arrival: u64| round_robin::QueryPosition {
+    let position_of = |arrival: u64| round_robin::QueryPosition {
         caller: (all[arrival as usize].1, Principal::Local),
         zone: ZoneId::new(all[arrival as usize].0),
         arrival,
     };
     for (request, (_, conn)) in (0..).zip(all) {
-        turns.insert(place(request), Tag { conn, request }, false);
+        turns.insert(position_of(request), Tag { conn, request }, false);
     }
     let order = core::iter::from_fn(|| {
         let tag = turns.next_query()?;
-        turns.remove(place(tag.request));
+        turns.remove(position_of(tag.request));
         turns.rotate_caller();
         Some(tag.request)
     });

@@ -64,14 +64,14 @@ impl Deadline {
 
 /// Whether a late copy of this request could do harm. Renewals never shorten unless they name their
 /// predecessor, and a session is closed only once.
-const fn needs_deadline(ask: &ClientRequest) -> bool {
+const fn needs_deadline(request: &ClientRequest) -> bool {
     let is_harmless = matches!(
-        ask,
+        request,
         ClientRequest::Renew { .. }
             | ClientRequest::KeepAlive { .. }
             | ClientRequest::CloseSession { .. }
     );
-    !is_harmless && !ask.is_read()
+    !is_harmless && !request.is_read()
 }
 
 impl Node {

@@ -53,8 +53,8 @@ impl AlarmThrottle {
     pub(in crate::node) fn raise(&mut self, zone: ZoneId, now: HostTime) -> Option<u64> {
         let untold = self.untold.entry(zone).or_default();
         *untold += 1;
-        let is_told = self.told.has_capacity(zone, NonZeroU32::MIN, now);
-        is_told.then(|| {
+        let is_due = self.told.has_capacity(zone, NonZeroU32::MIN, now);
+        is_due.then(|| {
             self.told.consume(zone, NonZeroU32::MIN, now);
             core::mem::take(untold)
         })
@@ -72,11 +72,11 @@ mod tests {
         let mut admitted = |ms, zone| {
             let now = HostTime::ZERO.plus(Duration::from_millis(ms));
             let admitted = (0..9).filter(|_| {
-                let has_room = rates.has_capacity(zone, rate, now);
-                if has_room {
+                let has_capacity = rates.has_capacity(zone, rate, now);
+                if has_capacity {
                     rates.consume(zone, rate, now);
                 }
-                has_room
+                has_capacity
             });
             admitted.count()
         };

@@ -58,19 +58,19 @@ impl PeerReports {
             return;
         }
         let is_ahead = shared.relation_of(mark) == ConfigRelation::Ahead;
-        let before = self.heard.get(&peer).and_then(|heard| heard.ahead_since);
-        let heard = PeerReport {
+        let before = self.heard.get(&peer).and_then(|report| report.ahead_since);
+        let report = PeerReport {
             at: now,
             mark,
             ahead_since: is_ahead.then_some(before.unwrap_or(now)),
         };
-        self.heard.insert(peer, heard);
+        self.heard.insert(peer, report);
     }
 
     /// The reports of the peers that this server hears.
     fn recent(&self, now: HostTime) -> impl Iterator<Item = (&NodeId, &PeerReport)> {
         let all = self.heard.iter();
-        all.filter(move |(_, heard)| now.since(heard.at) < CHECK_QUORUM)
+        all.filter(move |(_, report)| now.since(report.at) < CHECK_QUORUM)
     }
 
     /// Whether this server hears `peer`.
@@ -90,7 +90,7 @@ impl PeerReports {
     /// Whether a peer that this server hears has a newer configuration.
     pub(in crate::node) fn has_newer_config(&self, now: HostTime, shared: &SharedConfig) -> bool {
         let mut recent = self.recent(now);
-        recent.any(|(_, heard)| shared.relation_of(heard.mark) == ConfigRelation::Ahead)
+        recent.any(|(_, report)| shared.relation_of(report.mark) == ConfigRelation::Ahead)
     }
 
     /// Why this server takes no clients. None if it does.
@@ -105,15 +105,15 @@ impl PeerReports {
         }
         // This server counts as a member that agrees.
         let (mut members, mut agree, mut mismatch) = (1, 1, None);
-        for (_, heard) in self.recent(now) {
+        for (_, report) in self.recent(now) {
             members += 1;
-            match shared.relation_of(heard.mark) {
+            match shared.relation_of(report.mark) {
                 ConfigRelation::Same | ConfigRelation::Behind => agree += 1,
-                ConfigRelation::Forked => mismatch = Some(NotReady::Forked { other: heard.mark }),
+                ConfigRelation::Forked => mismatch = Some(NotReady::Forked { other: report.mark }),
                 ConfigRelation::Ahead => {
-                    let since = heard.ahead_since.unwrap_or(now);
+                    let since = report.ahead_since.unwrap_or(now);
                     if now.since(since) >= CONFIG_TIMEOUT {
-                        mismatch = mismatch.or(Some(NotReady::Behind { newer: heard.mark }));
+                        mismatch = mismatch.or(Some(NotReady::Behind { newer: report.mark }));
                     }
                 }
             }
@@ -122,20 +122,20 @@ impl PeerReports {
         if agree < quorum && mismatch.is_some() {
             return mismatch;
         }
-        let wanted = usize::from(shared.policy().members_min);
-        (members < wanted).then_some(NotReady::Alone { members, wanted })
+        let required = usize::from(shared.policy().members_min);
+        (members < required).then_some(NotReady::Alone { members, wanted: required })
     }
 }
 
 impl NotReady {
-    /// Whether this is a reason to refuse `ask`. Existing grants must not end because a server
+    /// Whether this is a reason to refuse `request`. Existing grants must not end because a server
     /// hears too few members. Agreed time goes on, and the other servers may hear as few.
-    pub(in crate::node) const fn refuses(&self, ask: &ClientRequest) -> bool {
+    pub(in crate::node) const fn refuses(&self, request: &ClientRequest) -> bool {
         match self {
-            Self::Alone { .. } => ask.is_new_work(),
+            Self::Alone { .. } => request.is_new_work(),
             // A holder can release a lock here, and need not do so at another server.
-            Self::Draining | Self::Drained { .. } => ask.is_clients() && ask.gives_back().is_none(),
-            Self::Behind { .. } | Self::Forked { .. } | Self::OnlyVotes => ask.is_clients(),
+            Self::Draining | Self::Drained { .. } => request.is_clients() && request.gives_back().is_none(),
+            Self::Behind { .. } | Self::Forked { .. } | Self::OnlyVotes => request.is_clients(),
         }
     }
 }

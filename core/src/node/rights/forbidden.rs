@@ -45,7 +45,7 @@ impl fmt::Display for Forbidden {
         // A right without limits for users of a service would lift those of the service.
         let is_served = *verb == Verb::Lock && service_of(user) != user;
         let limit = if is_served { " --max-locks N" } else { "" };
-        let may_not = |what: &str| format!("may not {name} {what} in zone {zone}");
+        let may_not = |detail: &str| format!("may not {name} {detail} in zone {zone}");
         let any_locks = format!("{name} *");
         let (problem, right, zone) = match &self.target {
             DeniedTarget::Lock(key) => {
@@ -61,8 +61,8 @@ impl fmt::Display for Forbidden {
             }
             DeniedTarget::AnyLock => (may_not("any lock") + NARROWER_RIGHT_HINT, any_locks, zone),
             DeniedTarget::OtherLock => {
-                let what = "all locks of this claim or session";
-                (may_not(what) + NARROWER_RIGHT_HINT, any_locks, zone)
+                let detail = "all locks of this claim or session";
+                (may_not(detail) + NARROWER_RIGHT_HINT, any_locks, zone)
             }
             DeniedTarget::Cluster if *verb == Verb::Admin => {
                 ("is not an admin".into(), "admin".into(), "default")
@@ -72,10 +72,10 @@ impl fmt::Display for Forbidden {
                 (problem, format!("{name} *"), "*")
             }
             DeniedTarget::LetIn => {
-                let what = "only an operator with the token key can admit servers";
+                let detail = "only an operator with the token key can admit servers";
                 return write!(
                     f,
-                    "user {user} may not do this: {what}; add --root with a server's data directory"
+                    "user {user} may not do this: {detail}; add --root with a server's data directory"
                 );
             }
         };

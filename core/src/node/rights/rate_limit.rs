@@ -51,13 +51,13 @@ impl Node {
         &mut self,
         user: &Bytes,
         (zone, client): (ZoneId, RetryIdentity),
-        ask: &ClientRequest,
+        request: &ClientRequest,
     ) -> Vec<RateLimit> {
-        if !ask.is_rate_limited() {
+        if !request.is_rate_limited() {
             return Vec::new();
         }
         let begins = matches!(
-            ask,
+            request,
             ClientRequest::Acquire(_) | ClientRequest::OpenSession { .. }
         );
         let of_zone = self
@@ -65,7 +65,7 @@ impl Node {
             .shared_config()
             .zone_rate_limit(zone)
             .filter(|_| begins);
-        let of_user = self.user_rate_limit(user, zone, ask);
+        let of_user = self.user_rate_limit(user, zone, request);
         let of_user = of_user.map(|rate| (user.clone(), rate));
         let rates = of_user
             .into_iter()
@@ -103,7 +103,7 @@ impl Node {
         &self,
         user: &Bytes,
         zone: ZoneId,
-        ask: &ClientRequest,
+        request: &ClientRequest,
     ) -> Option<NonZeroU32> {
         let rights = self.machine.shared_config().rights();
         if user.is_empty() || rights.enforcement() != Enforcement::On {
@@ -113,7 +113,7 @@ impl Node {
             verb: Verb::Lock,
             named,
             ..
-        } = right_for_request(ask)
+        } = right_for_request(request)
         else {
             return None;
         };

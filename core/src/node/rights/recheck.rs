@@ -77,7 +77,7 @@ impl Node {
             {
                 continue;
             }
-            let why = self.recheck_rights_in_scope(by, LockOwnerRef::Ticket(ticket), reach);
+            let failure = self.recheck_rights_in_scope(by, LockOwnerRef::Ticket(ticket), reach);
             // A refusal says that nothing was changed, so a claim that may still be granted gets none.
             // A confirm of this server may be on its way to the log.
             let goes_on = || {
@@ -85,11 +85,11 @@ impl Node {
                     view.offered || view.passed_over || self.pending.outlives_caller(ticket, tag)
                 })
             };
-            barred.extend(why.map(|why| (tag, if goes_on() { Failure::Unknown } else { why })));
+            barred.extend(failure.map(|failure| (tag, if goes_on() { Failure::Unknown } else { failure })));
         }
-        for (tag, why) in barred {
+        for (tag, failure) in barred {
             self.on_caller_disconnected(tag, false);
-            self.reply_failure(tag, why);
+            self.reply_failure(tag, failure);
         }
     }
 
@@ -126,7 +126,7 @@ impl Node {
         let reach = match reach {
             Ok(reach) if reach.contains_all() => return None,
             Ok(reach) => reach,
-            Err(why) => return Some(Failure::Unauthenticated(*why)),
+            Err(reason) => return Some(Failure::Unauthenticated(*reason)),
         };
         let is_meant = |lock: &[u8]| reach.contains(lock);
         let lock = self.machine.find_unmatched_lock(zone, found, is_meant)?;

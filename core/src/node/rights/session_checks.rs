@@ -136,10 +136,10 @@ impl CheckedSessions {
 }
 
 /// The session for whose locks a request needs a right, and the verb of that.
-fn session_and_verb(ask: &ClientRequest) -> Option<(SessionId, Verb)> {
-    if let ClientRequest::KeepAlive { session } = ask {
+fn session_and_verb(request: &ClientRequest) -> Option<(SessionId, Verb)> {
+    if let ClientRequest::KeepAlive { session } = request {
         Some((*session, Verb::Lock))
-    } else if let ClientRequest::Kill(kill) = ask {
+    } else if let ClientRequest::Kill(kill) = request {
         Some((kill.session, Verb::Force))
     } else {
         None
@@ -171,8 +171,8 @@ impl Node {
         while budget > 0
             && let Some((tag, request)) = self.checked_sessions.pop_request()
         {
-            if let Err(why) = self.check_arrival(&request) {
-                self.reply_failure(tag, why);
+            if let Err(failure) = self.check_arrival(&request) {
+                self.reply_failure(tag, failure);
             } else if self.resume_session_check(&request, &mut budget).is_ready() {
                 self.on_request(tag, request);
             } else {
@@ -251,8 +251,8 @@ impl Node {
         if let Poll::Ready(Some(key)) = check.resume((&self.machine, session), reach, &mut budget) {
             return Some(key);
         }
-        let wanted = self.machine.session_keys_requested(session);
-        let mut wanted = wanted.take_while(|_| found == LockOwnerRef::Session(id));
-        wanted.find(|key| !reach.contains(key)).map(Key::copied)
+        let requested = self.machine.session_keys_requested(session);
+        let mut requested = requested.take_while(|_| found == LockOwnerRef::Session(id));
+        requested.find(|key| !reach.contains(key)).map(Key::copied)
     }
 }

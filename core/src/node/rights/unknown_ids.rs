@@ -16,7 +16,7 @@ impl Node {
     pub(super) fn may_name_unapplied_id(
         &self,
         (user, zone): (&str, ZoneId),
-        ask: &ClientRequest,
+        request: &ClientRequest,
     ) -> bool {
         let rights = self.machine.shared_config().rights();
         let has_all = |verb| {
@@ -24,14 +24,14 @@ impl Node {
                 .permitted_locks(user, verb, Some(zone))
                 .contains_all()
         };
-        let unknown = self.find_unapplied_id(zone, ask);
+        let unknown = self.find_unapplied_id(zone, request);
         unknown.is_some_and(|(verb, _)| !has_all(verb))
     }
 
     /// What a request names that is beyond the applied log, and the verb that it needs for it. This
     /// excludes requests with a proof, which do not depend on a number that others could guess.
-    fn find_unapplied_id(&self, zone: ZoneId, ask: &ClientRequest) -> Option<(Verb, LockOwnerRef)> {
-        let RequiredRight::Locks { verb, found, .. } = right_for_request(ask) else {
+    fn find_unapplied_id(&self, zone: ZoneId, request: &ClientRequest) -> Option<(Verb, LockOwnerRef)> {
+        let RequiredRight::Locks { verb, found, .. } = right_for_request(request) else {
             return None;
         };
         let is_numbered = |found: &LockOwnerRef| match verb {
@@ -41,19 +41,19 @@ impl Node {
         };
         let mut numbered = found.into_iter().filter(is_numbered);
         let found = numbered.find(|found| self.machine.can_appear_later(zone, *found))?;
-        (!matches!(ask, ClientRequest::Elsewhere { .. })).then_some((verb, found))
+        (!matches!(request, ClientRequest::Elsewhere { .. })).then_some((verb, found))
     }
 
     /// The answer to such a request, once this server has applied all that was decided before it. If
     /// the number has become known meanwhile, the client asks again.
     pub(in crate::node) fn unapplied_id_reply(&self, request: &Request) -> Reply {
-        let (zone, ask) = (request.zone, &request.ask);
-        let reply = self.find_unapplied_id(zone, ask).and_then(|(_, found)| {
-            let ClientRequest::Force(force) = ask.inner() else {
-                return self.not_found_reply(found, ask);
+        let (zone, client_request) = (request.zone, &request.ask);
+        let reply = self.find_unapplied_id(zone, client_request).and_then(|(_, found)| {
+            let ClientRequest::Force(force) = client_request.inner() else {
+                return self.not_found_reply(found, client_request);
             };
             let refusal = self.machine.force_refusal(zone, force)?;
-            Some(self.refuse_without_log(refusal, ask))
+            Some(self.refuse_without_log(refusal, client_request))
         });
         reply.unwrap_or(Reply::Failed(Failure::NoQuorum))
     }
@@ -63,25 +63,25 @@ impl Node {
     pub(super) fn not_found_reply(
         &self,
         found: LockOwnerRef,
-        ask: &ClientRequest,
+        request: &ClientRequest,
     ) -> Option<Reply> {
-        let refusal = match (found, ask) {
-            (LockOwnerRef::Ticket(_), ask)
-                if ask.is_query() && !matches!(ask, ClientRequest::Explain { .. }) =>
+        let refusal = match (found, request) {
+            (LockOwnerRef::Ticket(_), request)
+                if request.is_query() && !matches!(request, ClientRequest::Explain { .. }) =>
             {
-                let (place, slot, stamp) = (None, self.machine.applied(), self.machine.stamp());
-                return Some(Reply::Position { place, slot, stamp });
+                let (position, slot, stamp) = (None, self.machine.applied(), self.machine.stamp());
+                return Some(Reply::Position { place: position, slot, stamp });
             }
             (LockOwnerRef::Ticket(_), _) => Refusal::NoSuchTicket,
             (LockOwnerRef::Session(_), _) => Refusal::NoSuchSession,
             (LockOwnerRef::HeldBy(_) | LockOwnerRef::Grant(_), _) => return None,
         };
-        Some(self.refuse_without_log(refusal, ask))
+        Some(self.refuse_without_log(refusal, request))
     }
 
-    fn refuse_without_log(&self, refusal: Refusal, ask: &ClientRequest) -> Reply {
+    fn refuse_without_log(&self, refusal: Refusal, request: &ClientRequest) -> Reply {
         let (slot, stamp) = (self.machine.applied(), self.machine.stamp());
-        if matches!(ask, ClientRequest::Explain { .. }) {
+        if matches!(request, ClientRequest::Explain { .. }) {
             let outcome = DryRun::Fail(refusal);
             return Reply::DryRun {
                 outcome,

@@ -56,10 +56,10 @@ impl Node {
     pub(in crate::node) fn check_watcher_rights(
         &self,
         by: (&Identity, ZoneId),
-        what: &Watched,
+        target: &Watched,
         sight: Result<&PermittedLocks<'_>, &Unauthenticated>,
     ) -> Result<(), Failure> {
-        self.check_read_right(by, &right_for_watch(what), sight)
+        self.check_read_right(by, &right_for_watch(target), sight)
     }
 
     fn check_read_right(
@@ -68,7 +68,7 @@ impl Node {
         need: &RequiredRight<'_>,
         sight: Result<&PermittedLocks<'_>, &Unauthenticated>,
     ) -> Result<(), Failure> {
-        let sight = sight.map_err(|why| Failure::Unauthenticated(*why))?;
+        let sight = sight.map_err(|reason| Failure::Unauthenticated(*reason))?;
         let RequiredRight::Locks { named, .. } = need else {
             return Ok(());
         };
@@ -88,7 +88,7 @@ impl Node {
         target: DeniedTarget,
     ) -> Failure {
         match self.authenticate(identity.principal) {
-            Err(why) => Failure::Unauthenticated(why),
+            Err(reason) => Failure::Unauthenticated(reason),
             Ok(user) => Failure::Forbidden(Box::new(Forbidden {
                 user: identity.effective_name(user.name()).into_owned(),
                 verb,
@@ -133,7 +133,7 @@ impl Node {
         let rights = self.machine.shared_config().rights();
         let user = match self.authenticate(identity.principal) {
             Ok(user) => user,
-            Err(why) => return Reply::Failed(Failure::Unauthenticated(why)),
+            Err(reason) => return Reply::Failed(Failure::Unauthenticated(reason)),
         };
         let all = |verb| {
             let (locks, zone) = (Locks::All, None);
@@ -146,14 +146,14 @@ impl Node {
             }])
         };
         let name = identity.effective_name(user.name());
-        let given = match (identity.principal, user) {
+        let user_rights = match (identity.principal, user) {
             (Principal::Server, _) => all(Verb::Read),
             (Principal::Root, _) | (_, User::Local | User::Itself) => all(Verb::Admin),
             (_, User::Named(_)) => rights.rights_of(&name).cloned().collect(),
         };
         Reply::Me {
             user: name.into_owned(),
-            rights: given,
+            rights: user_rights,
             slot: self.machine.applied(),
         }
     }

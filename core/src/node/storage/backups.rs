@@ -60,9 +60,9 @@ impl Node {
     }
 
     /// Ends all requests without a snapshot.
-    pub(in crate::node) fn fail_backups(&mut self, why: &Failure) {
+    pub(in crate::node) fn fail_backups(&mut self, failure: &Failure) {
         for (tag, _) in core::mem::take(&mut self.backups.0) {
-            self.reply_failure(tag, why.clone());
+            self.reply_failure(tag, failure.clone());
         }
     }
 }

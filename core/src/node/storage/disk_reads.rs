@@ -287,11 +287,11 @@ impl Node {
         index: u32,
         bytes: Option<Bytes>,
     ) {
-        let Some((peer, asked, number)) = self.disk_reads.chunk.take() else {
+        let Some((peer, requested, number)) = self.disk_reads.chunk.take() else {
             return;
         };
         assert!(
-            (asked, number) == (id, index),
+            (requested, number) == (id, index),
             "the disk answers what it was asked"
         );
         self.disk_reads

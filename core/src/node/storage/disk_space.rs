@@ -24,13 +24,13 @@ impl Node {
         }
     }
 
-    /// Whether this server's disk lacks the space for what `ask` leads to. With a full disk a
+    /// Whether this server's disk lacks the space for what `request` leads to. With a full disk a
     /// server does not learn decided entries either, so its callers would wait in vain.
-    pub(in crate::node) fn lacks_disk_space_for(&self, ask: &ClientRequest) -> bool {
+    pub(in crate::node) fn lacks_disk_space_for(&self, request: &ClientRequest) -> bool {
         match self.replica.disk_space() {
             DiskSpace::Enough => false,
-            DiskSpace::Low => ask.is_new_work(),
-            DiskSpace::Full => !ask.is_answered_here(),
+            DiskSpace::Low => request.is_new_work(),
+            DiskSpace::Full => !request.is_answered_here(),
         }
     }
 

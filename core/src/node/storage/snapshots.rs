@@ -197,8 +197,8 @@ impl Node {
 
     /// Produces one slice of the sweep, if it is time.
     pub(in crate::node) fn produce_snapshot_slice(&mut self) {
-        let is_wanted = self.snapshots.is_retry_due(self.now) || !self.backups.is_empty();
-        if self.snapshots.is_idle() && (is_wanted || self.needs_snapshot_of_level()) {
+        let is_due = self.snapshots.is_retry_due(self.now) || !self.backups.is_empty();
+        if self.snapshots.is_idle() && (is_due || self.needs_snapshot_of_level()) {
             self.open_snapshot();
         }
         let SnapshotActivity::Own(sweep) = &mut self.snapshots.making else {

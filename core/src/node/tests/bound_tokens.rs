@@ -10,8 +10,8 @@ use crate::protocol::lock_set::Part;
 use crate::protocol::tags::Tags;
 use std::boxed::Box;
 
-fn is_bad_proof(world: &mut World, ask: ClientRequest) -> bool {
-    let tag = world.submit(1, RetryIdentity::None, ask);
+fn is_bad_proof(world: &mut World, request: ClientRequest) -> bool {
+    let tag = world.submit(1, RetryIdentity::None, request);
     world.run(MS * 100);
     matches!(world.reply(tag), Some(Reply::Failed(Failure::BadProof)))
 }
@@ -149,11 +149,11 @@ fn wrong_proofs_are_reported_to_the_operator() {
     }
     world.run(MS * 600);
     assert!(is_bad_proof(&mut world, ClientRequest::release(proof)));
-    let told = world.notes.iter().filter_map(|(_, note)| match note {
+    let counts = world.notes.iter().filter_map(|(_, note)| match note {
         OperatorEvent::WrongProof { times, .. } => Some(*times),
         _ => None,
     });
-    assert_eq!(told.collect::<Vec<_>>(), [1, 5]);
+    assert_eq!(counts.collect::<Vec<_>>(), [1, 5]);
 }
 
 #[test]

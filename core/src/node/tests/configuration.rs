@@ -33,12 +33,12 @@ fn a_change_is_told_once_on_every_server() {
     let Answer::Configured { mark } = world.answer(tag).clone() else {
         panic!("{:?}", world.answer(tag));
     };
-    let told = world.configured.iter();
-    let mut told: Vec<_> = told
+    let reported = world.configured.iter();
+    let mut reported: Vec<_> = reported
         .map(|(node, config)| (*node, config.shared().version()))
         .collect();
-    told.sort_unstable_by_key(|(node, _)| *node);
-    assert_eq!(told, [(1, mark), (2, mark), (3, mark)]);
+    reported.sort_unstable_by_key(|(node, _)| *node);
+    assert_eq!(reported, [(1, mark), (2, mark), (3, mark)]);
     let tag = world.submit(3, RetryIdentity::None, ClientRequest::Read(Query::Config));
     world.run(MS * 100);
     match world.reply(tag) {
@@ -181,9 +181,9 @@ fn a_restarted_server_has_the_configuration_again() {
         world.nodes[&3].view().machine.shared_config().version(),
         mark
     );
-    let told = world
+    let reported = world
         .configured
         .iter()
         .map(|(node, config)| (*node, config.shared().version()));
-    assert_eq!(told.collect::<Vec<_>>(), [(3, mark)]);
+    assert_eq!(reported.collect::<Vec<_>>(), [(3, mark)]);
 }

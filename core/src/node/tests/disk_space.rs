@@ -48,20 +48,20 @@ fn a_low_leader_refuses_what_is_new_and_does_what_was_begun() {
     world.run(MS * 20);
     world.report_disk_space(leader, DiskSpace::Low);
     let (before, release) = (world.record_count(leader), release_of(&world, held));
-    let asked = world.submit(other, RetryIdentity::None, acquire("new", 0));
-    assert_eq!(world.reply(asked), Some(&FULL), "forwarded, and refused");
-    let asked = world.submit(leader, RetryIdentity::None, acquire("new", 0));
-    assert_eq!(world.reply(asked), Some(&FULL));
+    let tag = world.submit(other, RetryIdentity::None, acquire("new", 0));
+    assert_eq!(world.reply(tag), Some(&FULL), "forwarded, and refused");
+    let tag = world.submit(leader, RetryIdentity::None, acquire("new", 0));
+    assert_eq!(world.reply(tag), Some(&FULL));
     assert_eq!(world.record_count(leader), before, "before it was appended");
-    let asked = world.submit(other, RetryIdentity::None, release);
+    let tag = world.submit(other, RetryIdentity::None, release);
     world.run(MS * 20);
-    assert!(matches!(world.answer(asked), Answer::Released { .. }));
+    assert!(matches!(world.answer(tag), Answer::Released { .. }));
     // Another server that has space soon leads.
     world.run(MS * 600);
     assert_ne!(world.leader(), leader);
-    let asked = world.submit(other, RetryIdentity::None, acquire("new", 0));
+    let tag = world.submit(other, RetryIdentity::None, acquire("new", 0));
     world.run(MS * 20);
-    assert!(matches!(world.answer(asked), Answer::Granted(_)));
+    assert!(matches!(world.answer(tag), Answer::Granted(_)));
 }
 
 #[test]
@@ -73,8 +73,8 @@ fn a_full_follower_accepts_nothing_and_catches_up_once_there_is_room() {
     acquire_locks(&mut world, leader, 0, 60);
     assert_eq!(world.leader(), leader, "the others are a quorum");
     assert_eq!(world.record_count(full), before, "it asked for no room");
-    let asked = world.submit(full, RetryIdentity::None, acquire("at the full one", 0));
-    assert_eq!(world.reply(asked), Some(&FULL));
+    let tag = world.submit(full, RetryIdentity::None, acquire("at the full one", 0));
+    assert_eq!(world.reply(tag), Some(&FULL));
     world.run(MS * 3000);
     assert_eq!(world.record_count(full), before);
 
@@ -84,9 +84,9 @@ fn a_full_follower_accepts_nothing_and_catches_up_once_there_is_room() {
     // The vote of the server counts again.
     let third = 6 - leader - full;
     world.isolate(third);
-    let asked = world.submit(full, RetryIdentity::None, acquire("later", 0));
+    let tag = world.submit(full, RetryIdentity::None, acquire("later", 0));
     world.run(MS * 20);
-    assert!(matches!(world.answer(asked), Answer::Granted(_)));
+    assert!(matches!(world.answer(tag), Answer::Granted(_)));
 }
 
 #[test]
@@ -111,15 +111,15 @@ fn a_full_cluster_refuses_everything_and_goes_on_when_there_is_room() {
     let mut world = World::new(1);
     world.run(MS * 50);
     world.fill_disk(1);
-    let asked = world.submit(1, RetryIdentity::None, acquire("a", 0));
-    assert_eq!(world.reply(asked), Some(&FULL));
+    let tag = world.submit(1, RetryIdentity::None, acquire("a", 0));
+    assert_eq!(world.reply(tag), Some(&FULL));
     world.run(MS * 5000);
-    assert_eq!((world.halts.len(), world.reply(asked)), (0, Some(&FULL)));
+    assert_eq!((world.halts.len(), world.reply(tag)), (0, Some(&FULL)));
     world.free_disk_space(1);
     world.run(MS * 50);
-    let asked = world.submit(1, RetryIdentity::None, acquire("a", 0));
+    let tag = world.submit(1, RetryIdentity::None, acquire("a", 0));
     world.run(MS * 50);
-    assert!(matches!(world.answer(asked), Answer::Granted(_)));
+    assert!(matches!(world.answer(tag), Answer::Granted(_)));
 }
 
 #[test]

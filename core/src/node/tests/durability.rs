@@ -45,8 +45,8 @@ fn step_node(world: &mut World, input: Input) -> Vec<Output> {
 }
 
 fn count_sent(out: &[Output], test: impl Fn(&Message) -> bool) -> usize {
-    let said = |output: &&Output| matches!(output, Output::Send { message, .. } if test(message));
-    out.iter().filter(said).count()
+    let is_match = |output: &&Output| matches!(output, Output::Send { message, .. } if test(message));
+    out.iter().filter(is_match).count()
 }
 
 const fn is_promise(message: &Message) -> bool {
@@ -249,9 +249,9 @@ fn a_hole_is_not_accepted_over() {
         !out.iter()
             .any(|output| matches!(output, Output::Append { .. }))
     );
-    let wants =
+    let is_nack =
         |message: &Message| matches!(message, Message::Nack { want, .. } if want.get() == 1);
-    assert_eq!(count_sent(&out, wants), 1);
+    assert_eq!(count_sent(&out, is_nack), 1);
 }
 
 #[test]
@@ -360,11 +360,11 @@ fn an_idle_cluster_writes_almost_nothing() {
     world.run(MS * 60_000);
     assert_eq!(decided(&world), before, "nothing is pending");
     // While a deadline is pending, one entry in ten seconds carries a timestamp (rule 19).
-    let mut ask = acquire("a", 0);
-    if let ClientRequest::Acquire(acquire) = &mut ask {
+    let mut request = acquire("a", 0);
+    if let ClientRequest::Acquire(acquire) = &mut request {
         acquire.life = Lifetime::Lease { ttl_ms: 3_600_000 };
     }
-    world.submit(1, RetryIdentity::None, ask);
+    world.submit(1, RetryIdentity::None, request);
     world.run(MS * 1000);
     let before = decided(&world);
     world.run(MS * 60_000);

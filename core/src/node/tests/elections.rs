@@ -23,12 +23,12 @@ fn a_leader_stays() {
     let mut world = World::new(3);
     world.run(MS * 10_000);
     assert_eq!(world.leader(), 1);
-    let led = world
+    let leader_count = world
         .notes
         .iter()
         .filter(|(_, note)| matches!(note, OperatorEvent::Leading { .. }))
         .count();
-    assert_eq!(led, 1, "no other server ever led");
+    assert_eq!(leader_count, 1, "no other server ever led");
 }
 
 #[test]
@@ -156,13 +156,13 @@ fn a_server_that_lags_far_behind_gets_no_pre_vote() {
         world.net.clear();
         let (from, boot) = (NodeId::new(3), world.nodes[&3].identity().1);
         let message = Message::PreVote { ballot, decided };
-        let asks = Input::Peer {
+        let pre_vote = Input::Peer {
             from,
             boot,
             message,
         };
-        world.step(2, asks);
-        let replies = world.net.iter().filter_map(|(_, _, _, said)| match said {
+        world.step(2, pre_vote);
+        let replies = world.net.iter().filter_map(|(_, _, _, sent)| match sent {
             Message::PreVoteReply { granted, .. } => Some(*granted),
             _ => None,
         });
@@ -232,17 +232,17 @@ fn a_voter_that_promised_in_vain_has_a_leader_again_though_nothing_is_asked() {
 fn a_leader_that_stands_again_is_a_new_one_to_its_followers() {
     let mut world = World::new(3);
     world.run(MS * 500);
-    let told = |world: &World| {
+    let follow_count = |world: &World| {
         let leader = Some(NodeId::new(1));
-        let told = world.notes.iter();
-        told.filter(|(node, note)| *node == 2 && *note == OperatorEvent::Following { leader })
+        let follow_count = world.notes.iter();
+        follow_count.filter(|(node, note)| *node == 2 && *note == OperatorEvent::Following { leader })
             .count()
     };
-    let before = told(&world);
+    let before = follow_count(&world);
     promise_to_failed_candidate(&mut world, 2, 3);
     world.run(MS * 500);
     assert_eq!(
-        told(&world),
+        follow_count(&world),
         before + 1,
         "what it may have lost is asked again"
     );

@@ -47,8 +47,8 @@ fn open_session(world: &mut World) -> (SessionId, Token) {
     }
 }
 
-fn is_proof_accepted(world: &mut World, ask: ClientRequest) -> bool {
-    let tag = world.submit(1, RetryIdentity::None, ask);
+fn is_proof_accepted(world: &mut World, request: ClientRequest) -> bool {
+    let tag = world.submit(1, RetryIdentity::None, request);
     world.run(MS * 100);
     !matches!(world.reply(tag), Some(Reply::Failed(Failure::BadProof)))
 }

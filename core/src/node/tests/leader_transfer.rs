@@ -15,21 +15,21 @@ fn cluster_led_for(seconds: u32) -> World {
 }
 
 fn transfer_reasons(world: &World) -> Vec<TransferReason> {
-    let why = |(_, note): &(u64, OperatorEvent)| match note {
-        OperatorEvent::HandingOver { why, .. } => Some(*why),
+    let reason = |(_, note): &(u64, OperatorEvent)| match note {
+        OperatorEvent::HandingOver { why: reason, .. } => Some(*reason),
         _ => None,
     };
-    world.notes.iter().filter_map(why).collect()
+    world.notes.iter().filter_map(reason).collect()
 }
 
 #[test]
 fn an_operator_asks_any_server_for_another_leader() {
-    for asked in 1..=3 {
+    for receiver in 1..=3 {
         let mut world = cluster_led_for(1);
         let to = Some(NodeId::new(3));
-        world.step(asked, Input::HandOver { to });
+        world.step(receiver, Input::HandOver { to });
         world.run(MS * 20);
-        assert_eq!(world.leader(), 3, "asked at {asked}");
+        assert_eq!(world.leader(), 3, "asked at {receiver}");
         world.run(MS * 5000);
         assert_eq!(world.leader(), 3, "and it stays");
     }
@@ -167,14 +167,14 @@ fn the_preferred_location_is_avoided_for_a_while_once_it_failed() {
     for _ in 0..40_000 / 20 {
         let leads = world.leaders().contains(&3);
         world.hung = leads.then_some(3);
-        let asked = world.leaders().first().copied().unwrap_or(1);
-        world.submit(asked, RetryIdentity::None, acquire("a", 0));
+        let receiver = world.leaders().first().copied().unwrap_or(1);
+        world.submit(receiver, RetryIdentity::None, acquire("a", 0));
         world.run(MS * 20);
     }
     let moves = transfer_reasons(&world);
     let tried = moves
         .iter()
-        .filter(|why| **why == TransferReason::Location)
+        .filter(|reason| **reason == TransferReason::Location)
         .count();
     assert_eq!(tried, 1, "half a minute after it was elected: {moves:?}");
     assert_ne!(world.leader(), 3);
@@ -256,8 +256,8 @@ fn drain(world: &mut World, at: u64, node: u64, drains: bool) {
         by: String::new(),
         change,
     };
-    let ask = ClientRequest::Admin(Admin::Configure(configure));
-    let tag = world.submit(at, RetryIdentity::None, ask);
+    let request = ClientRequest::Admin(Admin::Configure(configure));
+    let tag = world.submit(at, RetryIdentity::None, request);
     world.run(MS * 100);
     let answer = world.answer(tag);
     assert!(matches!(answer, Answer::Configured { .. }), "{answer:?}");
@@ -288,8 +288,8 @@ fn a_leader_that_drains_hands_over_takes_no_clients_and_is_not_elected() {
     let back = ClientRequest::release(Proof::of(&grant, token));
     let back = world.submit(1, RetryIdentity::None, back);
     world.run(MS * 100);
-    let given = world.answer(back);
-    assert!(matches!(given, Answer::Released { already: false, .. }));
+    let released = world.answer(back);
+    assert!(matches!(released, Answer::Released { already: false, .. }));
     // No server transfers the lead to the drained one, and that one does not become a candidate.
     let to = Some(node);
     world.step(leader, Input::HandOver { to });
@@ -317,13 +317,13 @@ fn draining_servers_serve_while_no_other_is_there() {
     world.run(MS * 2000);
     let leader = world.leader();
     for node in [1, 2] {
-        let asked = world.submit(
+        let tag = world.submit(
             node,
             RetryIdentity::None,
             acquire(&alloc::format!("{node}"), 0),
         );
         world.run(MS * 100);
-        assert!(matches!(world.answer(asked), Answer::Granted(_)), "{node}");
+        assert!(matches!(world.answer(tag), Answer::Granted(_)), "{node}");
     }
     world.cut.clear();
     world.run(MS * 3000);

@@ -25,9 +25,9 @@ pub(super) fn change(world: &World, change: Change) -> ClientRequest {
 }
 
 /// Proposes a change at `node`, and asserts that it is made.
-pub(super) fn apply_change(world: &mut World, node: u64, what: Change) {
-    let ask = change(world, what);
-    let tag = world.submit(node, RetryIdentity::None, ask);
+pub(super) fn apply_change(world: &mut World, node: u64, config_change: Change) {
+    let request = change(world, config_change);
+    let tag = world.submit(node, RetryIdentity::None, request);
     world.run(MS * 50);
     let answer = world.answer(tag);
     assert!(matches!(answer, Answer::Configured { .. }), "{answer:?}");
@@ -283,8 +283,8 @@ fn a_change_survives_a_crash_anywhere() {
         world.run(MS * 300);
         hold(&mut world, 1, "a");
         let leader = world.leader();
-        let ask = change(&world, remove(1 + leader % 3));
-        world.submit(leader, RetryIdentity::None, ask);
+        let request = change(&world, remove(1 + leader % 3));
+        world.submit(leader, RetryIdentity::None, request);
         world.run(MS * steps / 4);
         world.net.clear();
         for node in 1..=3 {

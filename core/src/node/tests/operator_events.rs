@@ -27,14 +27,14 @@ fn the_leader_tells_of_a_request_by_the_name_that_it_has_at_another_server() {
     assert!(matches!(world.answer(tag), Answer::Granted(_)));
     world.submit(2, RetryIdentity::None, acquire("b", 0));
     world.run(MS * 100);
-    let told = |(node, note): &(u64, OperatorEvent)| match note {
+    let traced = |(node, note): &(u64, OperatorEvent)| match note {
         OperatorEvent::Decided { traces, .. } => {
             traces.first().map(|trace| (*node, *trace, traces.len()))
         }
         _ => None,
     };
-    let told: Vec<_> = world.notes.iter().filter_map(told).collect();
-    assert_eq!(told, [(1, named, 1)]);
+    let traced: Vec<_> = world.notes.iter().filter_map(traced).collect();
+    assert_eq!(traced, [(1, named, 1)]);
 }
 
 #[test]
@@ -57,8 +57,8 @@ fn a_grant_that_ended_is_told_of_once_also_after_a_restart() {
         let proof = Proof::of(grant, *token);
         world.submit(size, RetryIdentity::None, ClientRequest::release(proof));
         world.run(MS * 15_000);
-        let told = ended(&world);
-        let how: Vec<_> = told.iter().map(|(node, one)| (*node, one.what)).collect();
+        let reported = ended(&world);
+        let how: Vec<_> = reported.iter().map(|(node, one)| (*node, one.what)).collect();
         assert_eq!(
             how,
             [
@@ -66,13 +66,13 @@ fn a_grant_that_ended_is_told_of_once_also_after_a_restart() {
                 (leader, LockEventKind::Expired)
             ]
         );
-        let held: Vec<_> = told.iter().map(|(_, one)| one.held).collect();
+        let held: Vec<_> = reported.iter().map(|(_, one)| one.held).collect();
         assert!(held[0] >= MS * 1900 && held[0] <= MS * 2100, "{held:?}");
         assert!(held[1] >= MS * 10_000, "{held:?}");
         // The server reads its log again, and may lead before it has finished.
         world.start(leader);
         world.run(MS * 5000);
         assert_eq!(world.leaders().len(), 1);
-        assert_eq!(ended(&world), told, "{size} servers");
+        assert_eq!(ended(&world), reported, "{size} servers");
     }
 }

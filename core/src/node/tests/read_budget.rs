@@ -101,8 +101,8 @@ impl LargeServer {
                 push(&format!("q{n}"), n),
                 set_limit(format!("l{}", n / 2), &format!("n={}u32", n / 2 + rows)),
             ];
-            for ask in others {
-                let (_, input) = world.request(RetryIdentity::None, ask);
+            for request in others {
+                let (_, input) = world.request(RetryIdentity::None, request);
                 world.gathered.push_back(input);
             }
             world.submit(1, client, held);
@@ -130,8 +130,8 @@ impl LargeServer {
     }
 
     /// A request from a connection.
-    fn request(&mut self, conn: u64, ask: ClientRequest) -> (Tag, Input) {
-        let (tag, Input::Request { request, .. }) = self.world.request(RetryIdentity::None, ask)
+    fn request(&mut self, conn: u64, body: ClientRequest) -> (Tag, Input) {
+        let (tag, Input::Request { request, .. }) = self.world.request(RetryIdentity::None, body)
         else {
             panic!("it is a request");
         };
@@ -165,17 +165,17 @@ impl LargeServer {
         (replies, work)
     }
 
-    /// The first `wanted` answers to copies of a request that come at once, and the work of each
+    /// The first `expected` answers to copies of a request that come at once, and the work of each
     /// round. Then the client disconnects.
     fn answers(
         &mut self,
-        ask: &ClientRequest,
-        (copies, wanted): (usize, usize),
+        request: &ClientRequest,
+        (copies, expected): (usize, usize),
     ) -> (Vec<Reply>, Vec<[usize; 3]>) {
-        let requests = (0..copies).map(|_| self.request(2, ask.clone()));
+        let requests = (0..copies).map(|_| self.request(2, request.clone()));
         let (tags, mut inputs): (Vec<Tag>, Vec<Input>) = requests.unzip();
         let (mut replies, mut rounds) = (Vec::new(), Vec::new());
-        while replies.len() < wanted {
+        while replies.len() < expected {
             assert!(rounds.is_empty() || self.node().reads.wake_at().is_some());
             let (more, work) = self.round(core::mem::take(&mut inputs));
             replies.extend(more.into_iter().map(|(_, reply)| reply));
@@ -187,8 +187,8 @@ impl LargeServer {
     }
 
     /// How many rounds a request takes.
-    fn rounds_for(&mut self, conn: u64, ask: ClientRequest) -> usize {
-        let (tag, input) = self.request(conn, ask);
+    fn rounds_for(&mut self, conn: u64, request: ClientRequest) -> usize {
+        let (tag, input) = self.request(conn, request);
         let mut inputs = vec![input];
         let mut rounds = core::iter::repeat_with(|| self.round(core::mem::take(&mut inputs)).0);
         1 + rounds
@@ -272,16 +272,16 @@ fn each_query_keeps_to_the_budget_of_a_round_and_gets_the_same_answer() {
         assert_eq!(rounds.len(), 1, "{query:?}");
         large = large.with_budget(TINY);
         for (is_stale, copies) in [(true, 1), (false, 1), (true, 1_000), (false, 1_000)] {
-            let wanted = if is_scan { copies.min(3) } else { copies };
-            let (replies, rounds) = large.answers(&query.clone().ask(is_stale), (copies, wanted));
+            let reply_count = if is_scan { copies.min(3) } else { copies };
+            let (replies, rounds) = large.answers(&query.clone().ask(is_stale), (copies, reply_count));
             for work in &rounds {
                 let is_within = work.iter().zip(ROUND_MAX).all(|(work, most)| *work <= most);
                 assert!(is_within, "{work:?} in a round, for {query:?}");
             }
             // Work that is not counted would make the rounds too few.
-            let least = wanted * if is_scan { ROWS / TINY } else { 1 } / 2;
+            let least = reply_count * if is_scan { ROWS / TINY } else { 1 } / 2;
             assert!(rounds.len() >= least, "{} rounds: {query:?}", rounds.len());
-            for reply in [&replies[0], &replies[wanted - 1]] {
+            for reply in [&replies[0], &replies[reply_count - 1]] {
                 assert_eq!(text_without_times(reply), text_without_times(&expected[0]));
             }
             assert!(replies.iter().all(|it| !matches!(it, Reply::Failed(_))));
@@ -346,7 +346,7 @@ fn scans_delay_neither_one_lock_nor_a_plain_page_nor_another_connection() {
     let scans = (0..1_000).map(|_| large.request(2, ClientRequest::Stale(sorted_list())).1);
     let scans = scans.collect();
     large.round(scans);
-    let mut rounds_for = |conn, ask| large.rounds_for(conn, ask);
+    let mut rounds_for = |conn, request| large.rounds_for(conn, request);
     let plain = Query::List(Listing {
         prefix: path_prefix("held/"),
         ..Listing::default()
@@ -383,13 +383,13 @@ fn a_congested_connection_gets_no_answers_and_takes_no_room_from_others() {
 #[test]
 fn a_watch_searches_past_events_in_slices_and_then_waits() {
     let mut large = LargeServer::new(ROWS).with_budget(TINY);
-    let what = Watched::Locks(EventQuery {
+    let target = Watched::Locks(EventQuery {
         of: Scope::Lock(key("later")),
         after: Some(EventId::default()),
         limit: 9,
     });
     let wait_ms = 50_000;
-    let (tag, input) = large.request(2, ClientRequest::Watch(Watch { what, wait_ms }));
+    let (tag, input) = large.request(2, ClientRequest::Watch(Watch { what: target, wait_ms }));
     assert_eq!(large.round(vec![input]).0, []);
     assert_eq!(large.node().reads.backlog_len(), 1);
     while large.node().reads.backlog_len() > 0 {
@@ -418,7 +418,7 @@ fn the_work_of_a_node_includes_a_loop_that_counts_nothing_itself() {
 #[test]
 fn a_watcher_of_a_congested_connection_gets_its_event_later() {
     let mut large = LargeServer::new(2);
-    let what = Watched::Locks(EventQuery {
+    let target = Watched::Locks(EventQuery {
         of: Scope::Lock(key("later")),
         after: None,
         limit: 9,
@@ -428,8 +428,8 @@ fn a_watcher_of_a_congested_connection_gets_its_event_later() {
         is_congested,
     };
     let watch = |wait_ms| {
-        let what = what.clone();
-        ClientRequest::Watch(Watch { what, wait_ms })
+        let target = target.clone();
+        ClientRequest::Watch(Watch { what: target, wait_ms })
     };
     let [(short, first), (long, second)] = [5, 50_000].map(|ms| large.request(2, watch(ms)));
     large.round(vec![first, second, congestion(true)]);
@@ -461,7 +461,7 @@ fn users_of_one_connection_take_turns() {
 #[test]
 fn the_search_of_a_watcher_does_not_overtake_a_query_that_waits() {
     let mut large = LargeServer::new(2);
-    let what = Watched::Locks(EventQuery {
+    let target = Watched::Locks(EventQuery {
         of: Scope::Lock(key("later")),
         after: None,
         limit: 9,
@@ -471,7 +471,7 @@ fn the_search_of_a_watcher_does_not_overtake_a_query_that_waits() {
         is_congested,
     };
     let wait_ms = 50_000;
-    let (watcher, watch) = large.request(2, ClientRequest::Watch(Watch { what, wait_ms }));
+    let (watcher, watch) = large.request(2, ClientRequest::Watch(Watch { what: target, wait_ms }));
     let (reader, read) = large.request(2, inspect());
     large.round(vec![watch, congestion(true), read]);
     large
@@ -501,8 +501,8 @@ fn searches_of_the_whole_history_for_one_lock_delay_no_plain_read() {
 fn a_flood_of_new_watchers_does_not_starve_a_watcher_of_many_locks() {
     let watch = |of| {
         let (after, limit, wait_ms) = (None, 9, 50_000);
-        let what = Watched::Locks(EventQuery { of, after, limit });
-        ClientRequest::Watch(Watch { what, wait_ms })
+        let target = Watched::Locks(EventQuery { of, after, limit });
+        ClientRequest::Watch(Watch { what: target, wait_ms })
     };
     let mut large = LargeServer::new(2).with_budget(TINY);
     let (prefix, selector) = (path_prefix("later"), None);

@@ -23,7 +23,7 @@ fn leader() -> World {
 impl World {
     /// The latest round that the leader began.
     fn last_round(&self) -> u64 {
-        let pings = self.net.iter().filter_map(|(_, _, _, said)| match said {
+        let pings = self.net.iter().filter_map(|(_, _, _, message)| match message {
             Message::Ping { round, .. } => Some(*round),
             _ => None,
         });
@@ -58,12 +58,12 @@ impl World {
             fitness: Fitness::default(),
         };
         let (from, boot) = (NodeId::new(2), Boot::new(1));
-        let heard = Input::Peer {
+        let input = Input::Peer {
             from,
             boot,
             message,
         };
-        self.step(1, heard);
+        self.step(1, input);
         self.reply(TAG).cloned()
     }
 }
@@ -136,10 +136,10 @@ fn reads_of_one_tick_share_one_round() {
     (10..20).for_each(|request| world.step(1, read(request)));
     assert!(world.net.is_empty(), "a round is under way");
     let answered = |world: &World| {
-        let told = |(_, tag, reply): &&(u64, Tag, Reply)| {
+        let is_lock_reply = |(_, tag, reply): &&(u64, Tag, Reply)| {
             tag.conn == 2 && matches!(reply, Reply::Lock { .. })
         };
-        world.replies.iter().filter(told).count()
+        world.replies.iter().filter(is_lock_reply).count()
     };
     world.pong(rounds[0], own);
     assert_eq!(answered(&world), 10);
@@ -156,15 +156,15 @@ const OLD: u64 = 77;
 #[test]
 fn a_leader_that_stands_again_answers_no_read_of_before() {
     let mut world = leader();
-    let asked = Input::Peer {
+    let input = Input::Peer {
         from: NodeId::new(2),
         boot: Boot::new(1),
         message: Message::ReadIndex { nonce: OLD },
     };
-    world.step(1, asked);
+    world.step(1, input);
     world.net.clear();
-    world.is_lost = |_, said| {
-        let answers = matches!(said, Message::ReadAt { nonce: OLD, .. });
+    world.is_lost = |_, sent| {
+        let answers = matches!(sent, Message::ReadAt { nonce: OLD, .. });
         assert!(!answers, "the ballot of that read is over");
         false
     };

@@ -61,11 +61,11 @@ fn what_a_leader_takes_before_its_late_tick_is_decided_all_the_same() {
         RetryIdentity::None,
         ClientRequest::Read(Query::Inspect { key }),
     );
-    let (kept, request) = world.request(RetryIdentity::None, acquire("b", 0));
+    let (tag, request) = world.request(RetryIdentity::None, acquire("b", 0));
     let node = world.nodes.get_mut(&1).unwrap();
     node.step(world.now, request, &mut Vec::new()); // without a flush
     world.step(1, Input::Tick);
-    assert!(matches!(world.answer(kept), Answer::Granted(_)));
+    assert!(matches!(world.answer(tag), Answer::Granted(_)));
     assert_eq!(world.reply(sent), None);
     world.run(FORWARD_RETRY);
     assert!(matches!(world.answer(sent), Answer::Granted(_)));

@@ -43,10 +43,10 @@ fn proof((grant, token): &(Grant, Token)) -> Proof {
 }
 
 fn view(world: &mut World, node: u64, path: &str) -> LockView {
-    let ask = ClientRequest::Read(Query::Inspect {
+    let request = ClientRequest::Read(Query::Inspect {
         key: Key::from_path(path).unwrap(),
     });
-    let tag = world.submit(node, RetryIdentity::None, ask);
+    let tag = world.submit(node, RetryIdentity::None, request);
     world.run(MS * 300);
     match world.reply(tag) {
         Some(Reply::Lock { view, .. }) => view.clone(),
@@ -86,12 +86,12 @@ fn a_stale_read_needs_no_quorum_and_says_where_it_was_true() {
     let mut world = World::new(3);
     world.run(MS * 500);
     let key = Key::from_path("a").unwrap();
-    let ask = || ClientRequest::Stale(Query::Inspect { key: key.clone() });
+    let request = || ClientRequest::Stale(Query::Inspect { key: key.clone() });
     let tag = world.submit(1, RetryIdentity::None, acquire("a", 0));
     world.run(MS * 100);
     assert!(matches!(world.answer(tag), Answer::Granted(_)));
     world.isolate(3);
-    let tag = world.submit(3, RetryIdentity::None, ask());
+    let tag = world.submit(3, RetryIdentity::None, request());
     let applied = world.nodes[&3].view().applied;
     let Some(Reply::Lock { view, slot, .. }) = world.reply(tag) else {
         panic!("it is answered at once");
@@ -101,7 +101,7 @@ fn a_stale_read_needs_no_quorum_and_says_where_it_was_true() {
     let more = world.submit(1, RetryIdentity::None, acquire("b", 0));
     world.run(MS * 100);
     assert!(matches!(world.answer(more), Answer::Granted(_)));
-    let tag = world.submit(3, RetryIdentity::None, ask());
+    let tag = world.submit(3, RetryIdentity::None, request());
     let Some(Reply::Lock { slot, .. }) = world.reply(tag) else {
         panic!("it is answered at once");
     };
@@ -419,10 +419,10 @@ fn a_read_sees_every_write_that_was_answered_before() {
 fn a_cut_off_leader_answers_no_read() {
     let mut world = cluster();
     world.isolate(1);
-    let ask = ClientRequest::Read(Query::Inspect {
+    let request = ClientRequest::Read(Query::Inspect {
         key: Key::from_path("a").unwrap(),
     });
-    let tag = world.submit(1, RetryIdentity::None, ask);
+    let tag = world.submit(1, RetryIdentity::None, request);
     world.run(MS * 100);
     assert_eq!(
         world.nodes[&1].view().role,
@@ -455,13 +455,13 @@ fn without_a_quorum_requests_are_soon_refused() {
         let key = Key::from_path("a").unwrap();
         ClientRequest::Read(Query::Inspect { key })
     };
-    let early = [acquire("a", 0), read()].map(|ask| world.submit(3, RetryIdentity::None, ask));
+    let early = [acquire("a", 0), read()].map(|request| world.submit(3, RetryIdentity::None, request));
     world.run(MS * 1000);
     assert!(early.iter().all(|tag| world.reply(*tag).is_none()));
     world.run(LEADERLESS_TIMEOUT);
     assert!(early.iter().all(|tag| world.reply(*tag) == refused));
-    for ask in [acquire("a", 0), read()] {
-        let tag = world.submit(3, RetryIdentity::None, ask);
+    for request in [acquire("a", 0), read()] {
+        let tag = world.submit(3, RetryIdentity::None, request);
         assert_eq!(world.reply(tag), refused);
     }
 }

@@ -32,9 +32,9 @@ fn configure(world: &mut World, change: Change) {
         .shared_config()
         .version()
         .change;
-    let ask = configure_request(seen, change);
+    let request = configure_request(seen, change);
     let before = core::mem::replace(&mut world.principal, Principal::Local);
-    let tag = world.submit(1, RetryIdentity::None, ask);
+    let tag = world.submit(1, RetryIdentity::None, request);
     world.run(MS * 20);
     assert!(matches!(world.answer(tag), Answer::Configured { .. }));
     world.principal = before;
@@ -83,21 +83,21 @@ fn world() -> World {
     let (name, quota) = ("prod".into(), Quota::default());
     configure(&mut world, Change::Zone { name, quota });
     for verb in Verb::ALL {
-        let given = match verb {
+        let granted_right = match verb {
             Verb::Admin => Right::ADMIN,
             Verb::Read | Verb::Lock | Verb::Force => right(verb, "deploy/*", Some(0)),
         };
-        add_user(&mut world, verb.name(), given);
+        add_user(&mut world, verb.name(), granted_right);
     }
     world
 }
 
-fn request_as(world: &mut World, user: &str, ask: ClientRequest) -> Reply {
+fn request_as(world: &mut World, user: &str, request: ClientRequest) -> Reply {
     world.principal = match user {
         "" => Principal::Local,
         user => key_of(user),
     };
-    let tag = world.submit(1, RetryIdentity::None, ask);
+    let tag = world.submit(1, RetryIdentity::None, request);
     world.run(MS * 20);
     world.principal = Principal::Local;
     world.reply(tag).expect("it is answered").clone()
@@ -107,8 +107,8 @@ fn path(name: &str) -> Key {
     Key::from_path(name).unwrap()
 }
 
-fn granted(world: &mut World, user: &str, ask: ClientRequest) -> Proof {
-    match request_as(world, user, ask) {
+fn granted(world: &mut World, user: &str, request: ClientRequest) -> Proof {
+    match request_as(world, user, request) {
         Reply::Decided {
             answer: Answer::Granted(grant),
             token: Some(token),
@@ -202,9 +202,9 @@ pub(super) fn samples(lock: &str) -> Vec<ClientRequest> {
         token: Token([7; 32]),
         bound: None,
     };
-    let watch = |what| ClientRequest::Watch(Watch { what, wait_ms: 1 });
+    let watch = |target| ClientRequest::Watch(Watch { what: target, wait_ms: 1 });
     let position = 1;
-    let asks = [
+    let requests = [
         acquire(lock, 0),
         ClientRequest::release(proof()),
         ClientRequest::Transfer {
@@ -244,22 +244,22 @@ pub(super) fn samples(lock: &str) -> Vec<ClientRequest> {
     ];
     let reads = queries(lock).into_iter();
     let reads = reads.flat_map(|query| [true, false].map(|stale| query.clone().ask(stale)));
-    let asks = asks
+    let requests = requests
         .into_iter()
         .chain(grantless_requests(lock))
         .chain(reads);
-    asks.chain(reserved_names::samples(&key(), &proof()))
+    requests.chain(reserved_names::samples(&key(), &proof()))
         .collect()
 }
 
 /// The verbs that allow a request about a lock under `deploy/`, and whether a rule must name that
 /// lock.
-fn allowing_verbs(ask: &ClientRequest) -> (&'static [Verb], bool) {
+fn allowing_verbs(request: &ClientRequest) -> (&'static [Verb], bool) {
     const ANY: &[Verb] = &Verb::ALL;
     const LOCK: &[Verb] = &[Verb::Lock, Verb::Admin];
     const FORCE: &[Verb] = &[Verb::Force, Verb::Admin];
     const ADMIN: &[Verb] = &[Verb::Admin];
-    match ask {
+    match request {
         ClientRequest::Acquire(_)
         | ClientRequest::Transfer { .. }
         | ClientRequest::Renew { .. }
@@ -285,7 +285,7 @@ fn allowing_verbs(ask: &ClientRequest) -> (&'static [Verb], bool) {
         | ClientRequest::DropFailedItem { .. } => (FORCE, true),
         ClientRequest::Kill(_) => (FORCE, false),
         ClientRequest::Admin(_) | ClientRequest::Elsewhere { .. } => (ADMIN, false),
-        ClientRequest::Explain { ask, .. } => allowing_verbs(ask),
+        ClientRequest::Explain { ask: request, .. } => allowing_verbs(request),
         ClientRequest::Watch(watch) => (ANY, matches!(watch.what, Watched::Locks(_))),
         ClientRequest::Read(query) | ClientRequest::Stale(query) => match query {
             Query::Config | Query::Snapshot | Query::Explain(_) => (ADMIN, false),
@@ -303,14 +303,14 @@ fn allowing_verbs(ask: &ClientRequest) -> (&'static [Verb], bool) {
 }
 
 /// Counts the variants of requests and queries.
-fn count_variants(asks: &[ClientRequest]) -> usize {
-    let inner = |ask: &ClientRequest| match ask {
+fn count_variants(requests: &[ClientRequest]) -> usize {
+    let inner = |request: &ClientRequest| match request {
         ClientRequest::Read(query) | ClientRequest::Stale(query) => core::mem::discriminant(query),
         _ => core::mem::discriminant(&Query::Config),
     };
-    let mut kinds: Vec<_> = asks
+    let mut kinds: Vec<_> = requests
         .iter()
-        .map(|ask| (core::mem::discriminant(ask), inner(ask)))
+        .map(|request| (core::mem::discriminant(request), inner(request)))
         .collect();
     kinds.dedup();
     kinds.len()
@@ -325,20 +325,20 @@ fn every_command_is_allowed_exactly_to_users_with_the_right() {
         "each command is tried"
     );
     for lock in ["deploy/prod", "billing/7"] {
-        for ask in samples(lock) {
-            let (verbs, names_lock) = allowing_verbs(&ask);
+        for request in samples(lock) {
+            let (verbs, names_lock) = allowing_verbs(&request);
             for user in Verb::ALL {
                 let is_allowed = verbs.contains(&user)
                     && (user == Verb::Admin || !names_lock || lock == "deploy/prod");
-                let reply = request_as(&mut world, user.name(), ask.clone());
+                let reply = request_as(&mut world, user.name(), request.clone());
                 assert_eq!(
                     is_forbidden(&reply),
                     !is_allowed,
-                    "{user:?} {ask:?}: {reply:?}"
+                    "{user:?} {request:?}: {reply:?}"
                 );
             }
             // A client of a plain port has all rights.
-            assert!(!is_forbidden(&request_as(&mut world, "", ask)));
+            assert!(!is_forbidden(&request_as(&mut world, "", request)));
         }
     }
 }
@@ -378,19 +378,19 @@ fn only_the_clusters_secret_lets_servers_in() {
 #[test]
 fn a_refusal_names_the_user_the_operation_and_how_to_allow_it() {
     let mut world = world();
-    let said = |reply: Reply| match reply {
+    let failure_text = |reply: Reply| match reply {
         Reply::Failed(failure) => alloc::format!("{failure}"),
         other => panic!("{other:?}"),
     };
-    let refused = said(request_as(&mut world, "lock", acquire("billing/7", 0)));
-    let told = "user lock may not lock billing/7 in zone default; an admin can allow it: \
+    let refused = failure_text(request_as(&mut world, "lock", acquire("billing/7", 0)));
+    let expected = "user lock may not lock billing/7 in zone default; an admin can allow it: \
                 tenure user allow 'lock' 'lock billing/7'";
-    assert_eq!(refused, told);
-    let unknown = said(request_as(&mut world, "unknown", acquire("a", 0)));
+    assert_eq!(refused, expected);
+    let unknown = failure_text(request_as(&mut world, "unknown", acquire("a", 0)));
     assert!(unknown.starts_with("unknown API key"), "{unknown}");
     world.principal = Principal::Anonymous;
     let tag = world.submit(1, RetryIdentity::None, ClientRequest::Servers);
-    let anonymous = said(world.reply(tag).unwrap().clone());
+    let anonymous = failure_text(world.reply(tag).unwrap().clone());
     assert!(anonymous.starts_with("not authenticated"), "{anonymous}");
 }
 
@@ -472,12 +472,12 @@ fn a_claim_that_a_user_may_not_see_is_not_there() {
     let all = query_as_user(&mut world, Query::Waiting(crowd));
     assert!(matches!(all, Reply::Waiting { page, .. } if page.claims.is_empty()));
     for ticket in [ticket, TicketId::new(3)] {
-        let place = request_as(
+        let reply = request_as(
             &mut world,
             "read",
             ClientRequest::Read(Query::Position { ticket }),
         );
-        assert!(matches!(place, Reply::Position { place: None, .. }));
+        assert!(matches!(reply, Reply::Position { place: None, .. }));
         let cancelled = request_as(&mut world, "lock", ClientRequest::Cancel { ticket });
         let refused = Answer::Refused(Refusal::NoSuchTicket);
         assert!(matches!(cancelled, Reply::Decided { answer, .. } if answer == refused));
@@ -489,18 +489,18 @@ fn a_claim_that_a_user_may_not_see_is_not_there() {
 #[test]
 fn a_zone_that_a_user_may_not_see_is_like_one_that_there_is_not() {
     let mut world = world();
-    for ask in samples("deploy/prod") {
+    for body in samples("deploy/prod") {
         // These first check that the session belongs to the client, and fail for an unknown one as
         // well.
         let is_proved = matches!(
-            ask,
+            body,
             ClientRequest::CloseSession { .. }
                 | ClientRequest::Read(Query::SessionContents { .. })
                 | ClientRequest::Stale(Query::SessionContents { .. })
         );
         if is_proved
             || matches!(
-                ask,
+                body,
                 ClientRequest::Elsewhere { .. } | ClientRequest::Admin(_)
             )
         {
@@ -509,10 +509,10 @@ fn a_zone_that_a_user_may_not_see_is_like_one_that_there_is_not() {
         let zone = String::from("prod");
         let elsewhere = ClientRequest::Elsewhere {
             zone,
-            ask: Box::new(ask.clone()),
+            ask: Box::new(body.clone()),
         };
         let none = request_as(&mut world, "lock", elsewhere);
-        let (tag, mut input) = world.request(RetryIdentity::None, ask.clone());
+        let (tag, mut input) = world.request(RetryIdentity::None, body.clone());
         if let Input::Request { request, .. } = &mut input {
             (request.zone, request.principal) = (ZoneId::new(1), key_of("lock"));
         }
@@ -525,11 +525,11 @@ fn a_zone_that_a_user_may_not_see_is_like_one_that_there_is_not() {
             Reply::Decided { answer, .. } => alloc::format!("{answer:?}"),
             other => alloc::format!("{other:?}"),
         };
-        assert_eq!(text(&none), text(&hidden), "{ask:?}");
+        assert_eq!(text(&none), text(&hidden), "{body:?}");
     }
-    let ask = Box::new(acquire("a", 0));
+    let body = Box::new(acquire("a", 0));
     let zone = "nowhere".into();
-    let admin = request_as(&mut world, "admin", ClientRequest::Elsewhere { zone, ask });
+    let admin = request_as(&mut world, "admin", ClientRequest::Elsewhere { zone, ask: body });
     assert_eq!(admin, Reply::Failed(Failure::NoSuchZone));
 }
 
@@ -578,18 +578,18 @@ fn a_right_that_is_taken_back_counts_at_once() {
 fn rights_that_warn_refuse_nothing_and_say_what_they_would() {
     let mut world = world();
     configure(&mut world, Change::Enforce(Enforcement::Warn));
-    let told = |world: &World| {
-        let is_told = |(_, note): &&(u64, OperatorEvent)| matches!(note, OperatorEvent::Audited(audited) if matches!(audited.finding, AuditReason::Waived(_)));
-        world.notes.iter().filter(is_told).count()
+    let waived_count = |world: &World| {
+        let is_waived = |(_, note): &&(u64, OperatorEvent)| matches!(note, OperatorEvent::Audited(audited) if matches!(audited.finding, AuditReason::Waived(_)));
+        world.notes.iter().filter(is_waived).count()
     };
     granted(&mut world, "lock", acquire("deploy/prod", 0));
-    assert_eq!(told(&world), 0);
+    assert_eq!(waived_count(&world), 0);
     granted(&mut world, "lock", acquire("billing/7", 0));
-    assert_eq!(told(&world), 1);
+    assert_eq!(waived_count(&world), 1);
     world.run(MS * 1_000);
     granted(&mut world, "", acquire("billing/8", 0));
     assert_eq!(
-        told(&world),
+        waived_count(&world),
         2,
         "clients without an API key would be refused, too"
     );

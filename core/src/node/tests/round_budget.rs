@@ -18,9 +18,9 @@ fn started(size: u64) -> World {
 }
 
 /// Gives requests to server 1 in one round.
-fn submit_in_one_round(world: &mut World, asks: impl Iterator<Item = ClientRequest>) -> Vec<Tag> {
-    let (tags, inputs): (Vec<Tag>, Vec<Input>) = asks
-        .map(|ask| world.request(RetryIdentity::None, ask))
+fn submit_in_one_round(world: &mut World, requests: impl Iterator<Item = ClientRequest>) -> Vec<Tag> {
+    let (tags, inputs): (Vec<Tag>, Vec<Input>) = requests
+        .map(|request| world.request(RetryIdentity::None, request))
         .unzip();
     world.gathered.extend(inputs);
     world.step(1, Input::Flush);
@@ -170,8 +170,8 @@ fn with_queues(commands: usize, waiters: usize, proposals: usize) -> World {
     world
 }
 
-fn in_zone(world: &mut World, zone: u32, ask: ClientRequest) -> (Tag, Input) {
-    let (tag, mut input) = world.request(RetryIdentity::None, ask);
+fn in_zone(world: &mut World, zone: u32, body: ClientRequest) -> (Tag, Input) {
+    let (tag, mut input) = world.request(RetryIdentity::None, body);
     if let Input::Request { request, .. } = &mut input {
         request.zone = ZoneId::new(zone);
     }
@@ -191,7 +191,7 @@ fn a_flood_that_is_refused_leaves_room_for_a_renewal_and_another_zone() {
         ];
         let all = flood.chain(quiet);
         let (tags, inputs): (Vec<Tag>, Vec<Input>) = all
-            .map(|(zone, ask)| in_zone(&mut world, zone, ask))
+            .map(|(zone, request)| in_zone(&mut world, zone, request))
             .unzip();
         world.gathered.extend(inputs);
         world.step(node, Input::Flush);

@@ -144,9 +144,9 @@ fn a_server_keeps_nothing_for_a_closed_session() {
 
 /// Connection 1 of the second server has many of these requests, and ends. Returns the most commands that
 /// the server has for the log at once.
-fn peak_pending_reports(world: &mut World, ask: &ClientRequest) -> usize {
+fn peak_pending_reports(world: &mut World, request: &ClientRequest) -> usize {
     let (tags, inputs): (Vec<Tag>, Vec<Input>) = (0..3 * OPEN_MAX)
-        .map(|_| world.request(RetryIdentity::None, ask.clone()))
+        .map(|_| world.request(RetryIdentity::None, request.clone()))
         .unzip();
     world.gathered.extend(inputs);
     world.step(2, Input::Flush);

@@ -194,12 +194,12 @@ fn a_learner_gets_done_though_snapshots_come_faster_than_it_fetches() {
     acquire_locks(&mut world, leader, 0, 80);
 
     world.cut.clear();
-    let (mut asked, mut made) = (100, BTreeSet::new());
+    let (mut submitted, mut made) = (100, BTreeSet::new());
     while install_count(&world, cold) == 0 {
-        assert!(asked < 300, "it gets done under load");
-        acquire_locks(&mut world, leader, asked, 1);
+        assert!(submitted < 300, "it gets done under load");
+        acquire_locks(&mut world, leader, submitted, 1);
         made.extend(world.disks[&leader].snapshots.keys().copied());
-        asked += 1;
+        submitted += 1;
     }
     let installed = world.notes.iter().find_map(|(_, note)| match note {
         OperatorEvent::Installed { id } => Some(*id),
@@ -298,12 +298,12 @@ fn catch_up_under_load(world: &mut World) -> u64 {
 fn assert_within_budget(world: &World, cold: u64, budget: CatchUpBudget) {
     let rate = budget.bytes_per_second as f64;
     for source in 1..=3 {
-        let by_it = |given: &&(u64, u64, HostTime, usize)| given.0 == source && given.1 == cold;
-        let given: Vec<_> = world.given.iter().filter(by_it).collect();
-        let piece = given.iter().map(|given| given.3).max().unwrap_or(0);
-        for (first, (_, _, begun, _)) in given.iter().enumerate() {
+        let by_it = |transfers: &&(u64, u64, HostTime, usize)| transfers.0 == source && transfers.1 == cold;
+        let transfers: Vec<_> = world.given.iter().filter(by_it).collect();
+        let piece = transfers.iter().map(|transfers| transfers.3).max().unwrap_or(0);
+        for (first, (_, _, begun, _)) in transfers.iter().enumerate() {
             let mut sum = 0;
-            for (_, _, at, bytes) in &given[first..] {
+            for (_, _, at, bytes) in &transfers[first..] {
                 sum += bytes;
                 let time = at.since(*begun).as_secs_f64();
                 let most = budget.bytes_max as usize + piece + (rate * time).ceil() as usize;
@@ -339,11 +339,11 @@ fn a_snapshot_remembers_the_latest_leader_start() {
     acquire_locks(&mut world, leader, 0, 60);
     for node in 1..=3 {
         let disk = &world.disks[&node];
-        let kept = disk.records.iter().filter_map(|record| match record {
+        let starts = disk.records.iter().filter_map(|record| match record {
             Record::Accepted { slot, entry, .. } => entry.leader_start_at(*slot),
             Record::Decided { .. } | Record::DecidedHint { .. } => None,
         });
-        assert_eq!(kept.max(), None, "no start is left in a log");
+        assert_eq!(starts.max(), None, "no start is left in a log");
         world.start(node);
     }
     world.promises.clear();
@@ -368,9 +368,9 @@ fn callers_whose_answers_were_skipped_hear_that_it_is_unknown() {
     // The request is still sent, but the answer does not arrive.
     let others = (1..=3).filter(|node| *node != cold);
     world.cut = others.map(|node| (node, cold)).collect();
-    let asked = world.submit(cold, RetryIdentity::None, acquire("asked", 0));
+    let tag = world.submit(cold, RetryIdentity::None, acquire("asked", 0));
     world.run(MS * 20);
-    assert_eq!(world.reply(asked), None);
+    assert_eq!(world.reply(tag), None);
     let release = release_of(&world, held);
     world.submit(leader, RetryIdentity::None, release);
     acquire_locks(&mut world, leader, 0, 80);
@@ -379,7 +379,7 @@ fn callers_whose_answers_were_skipped_hear_that_it_is_unknown() {
     acquire_locks(&mut world, leader, 100, 40);
     assert_eq!(install_count(&world, cold), 1);
     let unknown = Reply::Failed(Failure::Unknown);
-    assert_eq!(world.reply(asked), Some(&unknown));
+    assert_eq!(world.reply(tag), Some(&unknown));
     // The skipped entries contained an offer of the lock, and the server accepts it in time.
     assert!(matches!(world.answer(waits), Answer::Granted(_)));
     assert_eq!(world.nodes[&cold].view().queued, [0; 4]);
@@ -417,14 +417,14 @@ fn entries_that_an_install_skipped_are_sent_to_no_peer() {
             message,
         },
     );
-    let said: Vec<&Message> = world.net.iter().map(|(_, _, _, message)| message).collect();
+    let sent: Vec<&Message> = world.net.iter().map(|(_, _, _, message)| message).collect();
     assert!(
-        said.iter()
+        sent.iter()
             .any(|message| matches!(message, Message::SnapshotOffer { .. })),
-        "{said:?}"
+        "{sent:?}"
     );
     assert!(
-        !said
+        !sent
             .iter()
             .any(|message| matches!(message, Message::Decided { .. }))
     );
@@ -507,7 +507,7 @@ fn after_a_restart_the_older_snapshot_is_given_too() {
             },
         );
         let is_it = |message: &Message| matches!(message, Message::SnapshotChunk { id: given, .. } if *given == id);
-        let is_given = world.net.iter().any(|(_, _, _, message)| is_it(message));
-        assert!(is_given, "{id}");
+        let is_sent = world.net.iter().any(|(_, _, _, message)| is_it(message));
+        assert!(is_sent, "{id}");
     }
 }

@@ -37,12 +37,12 @@ fn transfer_lead_back(world: &mut World) {
 /// its holder must stop.
 fn assert_lease_outlives_holder(world: &mut World, returns: impl Fn(&mut World)) {
     let granted = world.submit(2, RetryIdentity::None, leased("a"));
-    let asked_at = world.now;
+    let requested_at = world.now;
     world.run(MS);
     assert!(matches!(world.answer(granted), Answer::Granted(_)));
 
     returns(world);
-    world.run(MS * (TTL as u32 - 5) - world.now.since(asked_at));
+    world.run(MS * (TTL as u32 - 5) - world.now.since(requested_at));
     let other = world.submit(1, RetryIdentity::None, leased("a"));
     world.run(MS);
     assert!(

@@ -37,8 +37,8 @@ fn page(world: &World, tag: Tag) -> &EventPage {
 
 fn received_events(world: &World, tag: Tag) -> Vec<(String, LockEventKind)> {
     let transitions = page(world, tag).transitions.iter();
-    let heard = transitions.map(|one| (one.key.path().unwrap(), one.what));
-    heard.collect()
+    let received = transitions.map(|one| (one.key.path().unwrap(), one.what));
+    received.collect()
 }
 
 fn granted(path: &str) -> (String, LockEventKind) {
@@ -68,14 +68,14 @@ fn a_watcher_of_a_lock_gets_its_events_at_once_and_no_others() {
 
 /// Waits until a claim leaves `position`.
 fn watch_position(ticket: TicketId, position: u64) -> ClientRequest {
-    let what = Watched::Position { ticket, position };
+    let target = Watched::Position { ticket, position };
     let wait_ms = 5_000;
-    ClientRequest::Watch(Watch { what, wait_ms })
+    ClientRequest::Watch(Watch { what: target, wait_ms })
 }
 
 fn position_of(world: &World, tag: Tag) -> Option<u64> {
     match world.reply(tag) {
-        Some(Reply::Position { place, .. }) => place.as_ref().map(|place| place.position),
+        Some(Reply::Position { place: view, .. }) => view.as_ref().map(|view| view.position),
         other => panic!("no place: {other:?}"),
     }
 }
@@ -180,8 +180,8 @@ fn a_wait_in_which_nothing_happens_ends_and_the_next_begins_there() {
         let after = page(&world, tag).upto;
         world.submit(leader, RetryIdentity::None, acquire("a", 0));
         let tag = world.submit(leader, RetryIdentity::None, watch(of, Some(after)));
-        let what = page(&world, tag).transitions[0].what;
-        assert_eq!(what, LockEventKind::Granted);
+        let kind = page(&world, tag).transitions[0].what;
+        assert_eq!(kind, LockEventKind::Granted);
         world.run(Duration::from_secs(11)); // until it expired
     }
 }
@@ -266,12 +266,12 @@ fn a_server_that_does_not_know_what_was_before_says_so() {
         world.submit(node, RetryIdentity::None, acquire(path, 0));
     }
     world.run(MS * 50);
-    let ask = ClientRequest::Stale(Query::Events(EventQuery {
+    let request = ClientRequest::Stale(Query::Events(EventQuery {
         of: all(),
         after: Some(EventId::default()),
         limit: 10,
     }));
-    let tag = world.submit(leader, RetryIdentity::None, ask);
+    let tag = world.submit(leader, RetryIdentity::None, request);
     assert!(page(&world, tag).is_cut);
     assert_eq!(received_events(&world, tag), [granted("b"), granted("c")]);
 }

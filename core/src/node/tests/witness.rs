@@ -50,7 +50,7 @@ fn it_has_no_locks_and_refuses_clients_but_not_operators() {
     assert_eq!(machine.applied(), world.nodes[&leader].machine.applied());
     assert_eq!((machine.locks_len(), machine.sessions_len()), (0, 0));
     let refused = Reply::Failed(Failure::NotReady(NotReady::OnlyVotes));
-    for ask in [
+    for request in [
         acquire("a", 0),
         ClientRequest::Read(Query::Inspect {
             key: Key::from_path("a").unwrap(),
@@ -59,7 +59,7 @@ fn it_has_no_locks_and_refuses_clients_but_not_operators() {
             key: Key::from_path("a").unwrap(),
         }),
     ] {
-        let tag = world.submit(arbiter, RetryIdentity::None, ask);
+        let tag = world.submit(arbiter, RetryIdentity::None, request);
         assert_eq!(world.reply(tag), Some(&refused));
     }
     let tag = world.submit(
@@ -82,21 +82,21 @@ fn it_keeps_a_peers_snapshot_and_lets_its_log_go() {
     let leader = world.leader();
     acquire_locks(&mut world, leader, 0, 100);
     world.run(Duration::from_secs(3));
-    let kept = newest_snapshot(&world, arbiter);
+    let stored = newest_snapshot(&world, arbiter);
     assert_eq!(
-        kept,
+        stored,
         newest_snapshot(&world, leader),
         "the same, byte by byte"
     );
     assert_eq!(
-        world.disks[&arbiter].snapshots[&kept],
-        world.disks[&leader].snapshots[&kept]
+        world.disks[&arbiter].snapshots[&stored],
+        world.disks[&leader].snapshots[&stored]
     );
     acquire_locks(&mut world, leader, 100, 100);
     world.run(Duration::from_secs(3));
     let first = world.disks[&arbiter].load(Slot::new(1), Slot::new(1));
     assert!(first.is_empty(), "its log begins later");
-    let above = world.disks[&arbiter].load(kept.slot.next(), kept.slot.next());
+    let above = world.disks[&arbiter].load(stored.slot.next(), stored.slot.next());
     assert!(
         !above.is_empty(),
         "no more goes than a snapshot of its own stands for"
@@ -136,8 +136,8 @@ fn the_log_of_a_witness_stays_while_no_server_has_a_snapshot() {
     let before = newest_snapshot(&world, leader).slot.next();
     acquire_locks(&mut world, leader, 60, 100);
     world.run(Duration::from_secs(3));
-    let kept = world.disks[&arbiter].load(before, before);
-    assert!(!kept.is_empty(), "it may be the only copy");
+    let stored = world.disks[&arbiter].load(before, before);
+    assert!(!stored.is_empty(), "it may be the only copy");
 }
 
 #[test]
@@ -181,14 +181,14 @@ fn a_snapshot_that_rots_there_is_fetched_once_more() {
     let leader = world.leader();
     acquire_locks(&mut world, leader, 0, 100);
     world.run(Duration::from_secs(3));
-    let kept = newest_snapshot(&world, arbiter);
+    let stored = newest_snapshot(&world, arbiter);
     world
         .disks
         .get_mut(&arbiter)
         .unwrap()
         .snapshots
-        .remove(&kept);
-    let message = Message::SnapshotGet { id: kept, index: 0 };
+        .remove(&stored);
+    let message = Message::SnapshotGet { id: stored, index: 0 };
     let (from, boot) = world.nodes[&leader].identity();
     world.step(
         arbiter,
@@ -200,7 +200,7 @@ fn a_snapshot_that_rots_there_is_fetched_once_more() {
     );
     world.run(Duration::from_secs(5));
     assert!(
-        newest_snapshot(&world, arbiter) >= kept,
+        newest_snapshot(&world, arbiter) >= stored,
         "or another start would find none"
     );
 }
@@ -213,8 +213,8 @@ fn a_removed_witness_leaves_without_fetching_the_locks() {
     apply_change(&mut world, leader, Change::Remove { node });
     world.run(A_WHILE * 2);
     assert_eq!(world.reopened, [arbiter], "it needs no locks to leave");
-    let halted = |(node, why): &(u64, HaltReason)| {
-        *node == arbiter && matches!(why, HaltReason::Removed { .. })
+    let halted = |(node, reason): &(u64, HaltReason)| {
+        *node == arbiter && matches!(reason, HaltReason::Removed { .. })
     };
     assert!(world.halts.iter().any(halted));
 }

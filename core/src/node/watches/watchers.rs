@@ -107,10 +107,10 @@ impl Watchers {
     }
 
     /// Adds a watcher, which is due.
-    pub(super) fn add(&mut self, tag: Tag, by: (Identity, ZoneId), what: Watched, wait: Duration) {
+    pub(super) fn add(&mut self, tag: Tag, by: (Identity, ZoneId), target: Watched, wait: Duration) {
         let watcher = Watcher {
             by,
-            what,
+            what: target,
             wait,
             until: None,
         };
@@ -164,17 +164,17 @@ impl Watchers {
         self.due.push_back((EventId::default(), [tag].into()));
     }
 
-    /// The watchers of this lock may have an event after `told`.
-    pub(super) fn make_lock_due(&mut self, zone: ZoneId, key: &[u8], told: EventId) {
+    /// The watchers of this lock may have an event after `notified`.
+    pub(super) fn make_lock_due(&mut self, zone: ZoneId, key: &[u8], notified: EventId) {
         let tags = self.of_one.remove(&(zone, hash64(key)));
-        self.due.extend(tags.map(|tags| (told, tags)));
+        self.due.extend(tags.map(|tags| (notified, tags)));
     }
 
     /// The same for all watchers of one lock, in one zone or in all.
-    pub(super) fn make_locks_due(&mut self, zone: Option<ZoneId>, told: EventId) {
+    pub(super) fn make_locks_due(&mut self, zone: Option<ZoneId>, notified: EventId) {
         let is_meant = |of: ZoneId| zone.is_none_or(|zone| zone == of);
         let groups = self.of_one.extract_if(.., |(of, _), _| is_meant(*of));
-        self.due.extend(groups.map(|(_, tags)| (told, tags)));
+        self.due.extend(groups.map(|(_, tags)| (notified, tags)));
     }
 
     pub(super) fn make_multi_lock_due(&mut self) {
@@ -196,12 +196,12 @@ impl Watchers {
     }
 
     fn take_due_single_lock(&mut self) -> Option<Tag> {
-        let (told, tags) = self.due.front_mut()?;
-        let (told, tag) = (*told, tags.pop_first()?);
+        let (notified, tags) = self.due.front_mut()?;
+        let (notified, tag) = (*notified, tags.pop_first()?);
         if tags.is_empty() {
             self.due.pop_front();
         }
-        self.advance_cursor(tag, told);
+        self.advance_cursor(tag, notified);
         Some(tag)
     }
 

@@ -74,8 +74,8 @@ impl Key {
             Some(NameLint::Control)
         } else if path.trim().len() != path.len() {
             Some(NameLint::Space)
-        } else if let Some(doubt) = lint_unbraced_pairs(&path) {
-            Some(doubt)
+        } else if let Some(lint) = lint_unbraced_pairs(&path) {
+            Some(lint)
         } else if has_invisible(&path) {
             Some(NameLint::Invisible)
         } else if has_escape(&path) {

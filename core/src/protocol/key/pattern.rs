@@ -60,19 +60,19 @@ pub fn lint_pattern(text: &str) -> Option<&'static str> {
         return lint_pairs_pattern(text);
     }
     if text.starts_with('"') {
-        let doubt = "this permission is for one name that ends with *: for all names that begin so, leave out the quotes";
-        return text.ends_with("*\"").then_some(doubt);
+        let lint = "this permission is for one name that ends with *: for all names that begin so, leave out the quotes";
+        return text.ends_with("*\"").then_some(lint);
     }
     let prefix = text.strip_suffix('*');
     let path = prefix.unwrap_or(text);
-    let doubt = Key::from_path(path.trim_end_matches([',', ' ']))
+    let lint = Key::from_path(path.trim_end_matches([',', ' ']))
         .ok()?
         .doubt();
-    Some(match doubt {
+    Some(match lint {
         Some(NameLint::Pairs | NameLint::PlainPairs) => {
             "this permission is for a path, not for pairs: for pairs, write {repo=web, *}"
         }
-        Some(doubt @ (NameLint::Control | NameLint::Invisible | NameLint::Escape)) => doubt.text(),
+        Some(lint @ (NameLint::Control | NameLint::Invisible | NameLint::Escape)) => lint.text(),
         _ if path.starts_with(['\'', '\u{2018}', '\u{201c}', '\u{201e}']) => {
             "this permission is for a name that begins with a quote: leave out the quotes"
         }
@@ -182,13 +182,13 @@ impl Key {
         let needed = RawPair::parse_all(&self.0)
             .filter(is_needed)
             .map(RawPair::encoded_len);
-        let mut room = LOCK_PATTERN_BYTES_MAX.saturating_sub(needed.sum());
+        let mut available = LOCK_PATTERN_BYTES_MAX.saturating_sub(needed.sum());
         let mut pairs = Vec::new();
         for pair in RawPair::parse_all(&self.0) {
             if is_needed(&pair) {
                 pair.encode(&mut pairs);
-            } else if !is_of_queue && pair.encoded_len() <= room {
-                room -= pair.encoded_len();
+            } else if !is_of_queue && pair.encoded_len() <= available {
+                available -= pair.encoded_len();
                 pair.encode(&mut pairs);
             }
         }

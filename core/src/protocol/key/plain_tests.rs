@@ -149,7 +149,7 @@ fn many_selectors_are_joined_without_deep_nesting() {
 
 #[test]
 fn names_and_identifiers_of_earlier_versions_keep_their_meaning() {
-    for (path, doubt) in [
+    for (path, lint) in [
         ("env=prod", Some(NameLint::PlainPairs)),
         ("a/*", Some(NameLint::Wildcard)),
         ("a/*.txt", Some(NameLint::Wildcard)),
@@ -161,8 +161,8 @@ fn names_and_identifiers_of_earlier_versions_keep_their_meaning() {
         ("logs/day=7", None),
     ] {
         let key = Key::from_text(path).unwrap();
-        assert_eq!((key.path().as_deref(), key.doubt()), (Some(path), doubt));
-        assert!(!doubt.is_some_and(NameLint::is_slip));
+        assert_eq!((key.path().as_deref(), key.doubt()), (Some(path), lint));
+        assert!(!lint.is_some_and(NameLint::is_slip));
     }
     for text in [
         "app=web",

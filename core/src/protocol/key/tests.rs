@@ -373,9 +373,9 @@ fn a_name_that_looks_like_another_one_is_doubted() {
         ("\u{304b}\u{3099}", Some(NameLint::Decomposed)),
         ("\u{1112}\u{1161}\u{11ab}", Some(NameLint::Decomposed)),
     ];
-    for (path, doubt) in cases {
+    for (path, lint) in cases {
         let key = Key::from_path(path).unwrap();
-        assert_eq!(key.doubt(), doubt, "{path}");
+        assert_eq!(key.doubt(), lint, "{path}");
         assert_eq!(Key::from_text(&key.in_quotes()), Ok(key), "{path}");
     }
     let pairs = Key::from_text("{env=\"prod \"}").unwrap();

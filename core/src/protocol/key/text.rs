@@ -284,11 +284,11 @@ impl<'a> KeyTextReader<'a> {
         Ok(())
     }
 
-    /// Takes `what` if it comes next.
-    pub(crate) fn skip_if_next(&mut self, what: &str) -> bool {
-        let is_it = self.rest().starts_with(what);
+    /// Takes `prefix` if it comes next.
+    pub(crate) fn skip_if_next(&mut self, prefix: &str) -> bool {
+        let is_it = self.rest().starts_with(prefix);
         if is_it {
-            self.at += what.len();
+            self.at += prefix.len();
         }
         is_it
     }

@@ -384,8 +384,8 @@ fn what_an_operator_takes_has_golden_bytes() {
         let (number, body) = body_of(&operation);
         let golden = String::from("095f70617468000b61000903626f6204676f6e65") + more;
         assert_eq!((number, hex(&body)), (known, golden));
-        let said = command(RetryIdentity::None, operation);
-        assert_eq!(decode(&encode(&said)), Ok(said));
+        let original = command(RetryIdentity::None, operation);
+        assert_eq!(decode(&encode(&original)), Ok(original));
     }
 }
 

@@ -97,7 +97,7 @@ impl SelectorRewriter<'_> {
         let value = self
             .reader
             .read_any_value()
-            .map_err(|why| error_at_offset(offset, why))?;
+            .map_err(|error| error_at_offset(offset, error))?;
         let word = self
             .text
             .get(offset..self.reader.offset())

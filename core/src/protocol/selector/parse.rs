@@ -98,8 +98,8 @@ impl SelectorParser<'_> {
         match name.as_str() {
             COUNT_NAME => self.parse_count_condition(),
             _ if name.starts_with(PAIR_PREFIX) => {
-                let why = KeyError::Reserved;
-                Err(SelectorError::Key { offset, why })
+                let error = KeyError::Reserved;
+                Err(SelectorError::Key { offset, why: error })
             }
             _ if self.reader.skip_if_next(":") => self.parse_type_condition(&name),
             _ => self.parse_pair_condition(&name),
@@ -125,9 +125,9 @@ impl SelectorParser<'_> {
         let value = self
             .reader
             .read_exact_value()
-            .map_err(|why| error_at_offset(offset, why))?;
+            .map_err(|error| error_at_offset(offset, error))?;
         let bytes = encode_pair(name, &value);
-        let bytes = bytes.map_err(|why| SelectorError::Key { offset, why })?;
+        let bytes = bytes.map_err(|error| SelectorError::Key { offset, why: error })?;
         let pair = RawPair::parse_all(&bytes).map(|pair| Operand {
             name: pair.name.into(),
             tag: pair.tag,
@@ -176,10 +176,10 @@ pub(crate) fn parse_name(reader: &mut KeyTextReader<'_>) -> ParseResult<String> 
     } else {
         reader.read_word(is_bare, "a name").map(Into::into)
     };
-    let name = name.map_err(|why| error_at_offset(offset, why))?;
+    let name = name.map_err(|error| error_at_offset(offset, error))?;
     if name.is_empty() {
-        let why = KeyError::NameEmpty;
-        return Err(SelectorError::Key { offset, why });
+        let error = KeyError::NameEmpty;
+        return Err(SelectorError::Key { offset, why: error });
     }
     Ok(name)
 }
@@ -192,10 +192,10 @@ fn single_or_list(
 }
 
 /// Describes an error in a name or a value that begins at `offset`.
-pub(super) fn error_at_offset(offset: usize, why: KeyError) -> SelectorError {
-    if let KeyError::Text { offset, expected } = why {
+pub(super) fn error_at_offset(offset: usize, cause: KeyError) -> SelectorError {
+    if let KeyError::Text { offset, expected } = cause {
         SelectorError::Text { offset, expected }
     } else {
-        SelectorError::Key { offset, why }
+        SelectorError::Key { offset, why: cause }
     }
 }

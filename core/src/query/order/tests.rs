@@ -24,9 +24,9 @@ const KEYS: [&str; 5] = [
     r#"{env="b", n=3u8}"#,
 ];
 
-fn at<const N: usize>(places: [usize; N]) -> Vec<String> {
+fn at<const N: usize>(indexes: [usize; N]) -> Vec<String> {
     let key = |at: usize| Key::from_text(KEYS[at]).unwrap().to_string();
-    places.map(key).into()
+    indexes.map(key).into()
 }
 
 #[test]

@@ -55,8 +55,8 @@ fn send_accepts(replica: &mut Replica, first: u64, count: u64) -> Slot {
         } => Some(upto),
         _ => None,
     };
-    let told = receive(replica, message).into_iter().find_map(upto);
-    told.expect("the leader is told")
+    let reported = receive(replica, message).into_iter().find_map(upto);
+    reported.expect("the leader is told")
 }
 
 fn promise(replica: &mut Replica) {
@@ -100,15 +100,15 @@ fn a_promise_is_told_in_parts_that_fit_a_frame() {
         ..ReplicaBounds::default()
     };
     replica.set_bounds(LogWindow::default(), bounds);
-    let told = |from| {
+    let part_from = |from| {
         let piece = replica.build_promise_part(Slot::new(from), 2 * bytes);
         let next = piece.next.map(Slot::get);
         (piece.first.get(), next, piece.reports.len())
     };
-    assert_eq!(told(0), (1, Some(3), 2));
-    assert_eq!(told(2), (2, Some(4), 2), "from where it is asked for");
-    assert_eq!(told(9), (9, None, 1));
-    assert_eq!(told(10), (10, None, 0), "there is nothing more");
+    assert_eq!(part_from(0), (1, Some(3), 2));
+    assert_eq!(part_from(2), (2, Some(4), 2), "from where it is asked for");
+    assert_eq!(part_from(9), (9, None, 1));
+    assert_eq!(part_from(10), (10, None, 0), "there is nothing more");
 }
 
 /// The server is asked again for a promise that it gave before a restart. It followed no leader
@@ -116,29 +116,29 @@ fn a_promise_is_told_in_parts_that_fit_a_frame() {
 /// followed any leader up to there.
 #[test]
 fn a_restarted_acceptor_reports_whose_time_it_followed() {
-    let told = |followed| {
+    let reported_ballot = |followed| {
         let mut replica = start(RecoveredState {
             boot: Boot::new(2),
             promised: ballot(2, 2),
             followed,
             ..RecoveredState::default()
         });
-        let asked = Message::Prepare {
+        let prepare = Message::Prepare {
             ballot: ballot(2, 2),
             from: Some(Slot::new(1)),
             goes_on: false,
         };
-        let heard = |effect| match effect {
+        let observed = |effect| match effect {
             Effect::Send {
-                message: Message::Promise { heard, .. },
+                message: Message::Promise { heard: observed, .. },
                 ..
-            } => Some(heard.ballot),
+            } => Some(observed.ballot),
             _ => None,
         };
-        receive(&mut replica, asked).into_iter().find_map(heard)
+        receive(&mut replica, prepare).into_iter().find_map(observed)
     };
-    assert_eq!(told(Some(ballot(1, 3))), Some(ballot(1, 3)));
-    assert_eq!(told(None), Some(ballot(2, 2)));
+    assert_eq!(reported_ballot(Some(ballot(1, 3))), Some(ballot(1, 3)));
+    assert_eq!(reported_ballot(None), Some(ballot(2, 2)));
 }
 
 /// An attempt that makes progress needs this server's patience, even if it asked for votes itself
@@ -185,7 +185,7 @@ fn an_acceptor_that_knows_another_decision_does_not_acknowledge_an_old_leader() 
         entries: vec![entry(1), entry(2)],
         commit: Slot::new(0),
     };
-    let told = receive(&mut replica, message);
-    let says = |effect: &Effect| matches!(effect, Effect::Send { .. } | Effect::TwoValues { .. });
-    assert!(!told.iter().any(says), "{told:?}");
+    let effects = receive(&mut replica, message);
+    let is_report = |effect: &Effect| matches!(effect, Effect::Send { .. } | Effect::TwoValues { .. });
+    assert!(!effects.iter().any(is_report), "{effects:?}");
 }

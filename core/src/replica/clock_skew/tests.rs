@@ -64,10 +64,10 @@ fn of_two_clocks_no_server_can_tell_which_is_wrong() {
 }
 
 /// Rounds as they happen: which servers answer, and what their clocks show.
-fn rounds(heard: &[(u64, &[(u64, u64)])]) -> Vec<(NodeId, i64)> {
+fn rounds(samples: &[(u64, &[(u64, u64)])]) -> Vec<(NodeId, i64)> {
     let mut watch = SkewDetector::new(at(0));
-    for (number, (own, shown)) in (1..).zip(heard) {
-        for (node, clock_ms) in *shown {
+    for (number, (own, peer_clocks)) in (1..).zip(samples) {
+        for (node, clock_ms) in *peer_clocks {
             let clock_ns = clock_ms * 1_000_000;
             watch.on_peer_clock(NodeId::new(*node), clock_ns, (number, at(*own)), at(*own));
         }
@@ -77,27 +77,27 @@ fn rounds(heard: &[(u64, &[(u64, u64)])]) -> Vec<(NodeId, i64)> {
 
 #[test]
 fn a_clock_that_was_heard_only_lately_is_no_witness() {
-    let heard: [(u64, &[(u64, u64)]); 2] = [(0, &[(2, 0)]), (9_900, &[(2, 5_000), (3, 0)])];
-    assert_eq!(rounds(&heard), []);
+    let samples: [(u64, &[(u64, u64)]); 2] = [(0, &[(2, 0)]), (9_900, &[(2, 5_000), (3, 0)])];
+    assert_eq!(rounds(&samples), []);
 }
 
 /// The server's own clock is wrong while server 3 answers and server 2 does not. Neither of them
 /// must be blamed for that.
 #[test]
 fn clocks_are_compared_over_the_same_time() {
-    let heard: [(u64, &[(u64, u64)]); 3] = [
+    let samples: [(u64, &[(u64, u64)]); 3] = [
         (0, &[(3, 0)]),
         (1_000, &[(2, 300), (3, 300)]),
         (9_900, &[(2, 9_200), (3, 9_200)]),
     ];
-    assert_eq!(rounds(&heard), []);
+    assert_eq!(rounds(&samples), []);
     // Its own clock stands still for seven seconds, and server 3 answers only after six of them.
-    let heard: [(u64, &[(u64, u64)]); 3] = [
+    let samples: [(u64, &[(u64, u64)]); 3] = [
         (0, &[(2, 0)]),
         (0, &[(2, 6_000), (3, 6_000)]),
         (9_900, &[(2, 16_900), (3, 16_900)]),
     ];
-    assert_eq!(rounds(&heard), [(ME, -1_000)]);
+    assert_eq!(rounds(&samples), [(ME, -1_000)]);
 }
 
 /// On a slow network, answers arrive after later rounds have started. A round with missing answers
@@ -106,16 +106,16 @@ fn clocks_are_compared_over_the_same_time() {
 fn answers_belong_to_their_rounds() {
     let mut watch = SkewDetector::new(at(0));
     for number in 0..249_u64 {
-        let hear = |watch: &mut SkewDetector, node, number: u64, late| {
-            let asked = at(number * 40);
+        let receive_pong = |watch: &mut SkewDetector, node, number: u64, late| {
+            let sent_at = at(number * 40);
             let clock_ns = number * 40_000_000 + u64::from(node == 3) * number * 4_000_000;
-            let now = asked.plus(MS * late);
-            watch.on_peer_clock(NodeId::new(node), clock_ns, (number, asked), now);
+            let now = sent_at.plus(MS * late);
+            watch.on_peer_clock(NodeId::new(node), clock_ns, (number, sent_at), now);
         };
         if let Some(earlier) = number.checked_sub(2) {
-            hear(&mut watch, 3, earlier, 85);
+            receive_pong(&mut watch, 3, earlier, 85);
         }
-        hear(&mut watch, 2, number, 10);
+        receive_pong(&mut watch, 2, number, 10);
     }
     let found = watch.find_skewed_clocks(ME, at(10_000));
     assert_eq!(found, [(NodeId::new(3), 984)]);

@@ -125,27 +125,27 @@ impl Preparing {
         now: HostTime,
     ) -> Option<Slot> {
         let missing = self.tally.first_missing_slot(voter)?;
-        let asked = match self.asked.get(&voter) {
+        let retry = match self.asked.get(&voter) {
             None => PrepareRetry {
                 first: now,
                 last: now,
                 pause: PING_INTERVAL,
             },
-            Some(asked) if now.since(asked.last) >= asked.pause => PrepareRetry {
+            Some(retry) if now.since(retry.last) >= retry.pause => PrepareRetry {
                 last: now,
-                pause: asked.pause * if has_promised { 2 } else { 1 },
-                ..*asked
+                pause: retry.pause * if has_promised { 2 } else { 1 },
+                ..*retry
             },
             Some(_) => return None,
         };
-        self.asked.insert(voter, asked);
+        self.asked.insert(voter, retry);
         Some(missing)
     }
 
     /// The first slot that `voter` is to report next, after a part of its promise arrived.
     fn next_slot_to_report(&mut self, voter: NodeId, now: HostTime) -> Option<Slot> {
         let missing = self.tally.first_missing_slot(voter)?;
-        let took = self.asked.get(&voter).map(|asked| now.since(asked.first));
+        let took = self.asked.get(&voter).map(|retry| now.since(retry.first));
         let pause = PING_INTERVAL.max(took.unwrap_or_default() * 2);
         let (first, last) = (now, now);
         self.asked
@@ -352,7 +352,7 @@ impl Replica {
         from: NodeId,
         ballot: Ballot,
         promised: Ballot,
-        want: Slot,
+        missing: Slot,
         out: &mut Vec<Effect>,
     ) {
         self.acceptor.observe_ballot(promised);
@@ -367,7 +367,7 @@ impl Replica {
         if promised > own {
             self.become_follower(out);
         } else if self.is_leader() {
-            self.rewind_follower(from, want, out);
+            self.rewind_follower(from, missing, out);
         }
     }
 }

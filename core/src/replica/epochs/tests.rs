@@ -198,12 +198,12 @@ fn void_records_do_not_come_back() {
 fn a_ballot_of_a_later_epoch_is_none_to_stand_above() {
     let mut replica = boot(RecoveredState::default());
     promise(&mut replica, ballot(1, 5, 2));
-    let told = Message::PreVoteReply {
+    let reply = Message::PreVoteReply {
         ballot: ballot(1, 6, 1),
         granted: false,
         promised: Ballot::epoch_floor(Epoch::new(2)),
     };
-    receive(&mut replica, 2, told);
+    receive(&mut replica, 2, reply);
     let mut out = Vec::new();
     replica.campaign(&mut out);
     assert_eq!(replica.promised(), ballot(1, 6, 1));
@@ -224,9 +224,9 @@ fn time_reported_in_next_epoch(replica: &mut Replica) -> Option<ObservedTime> {
     let out = promise(replica, ballot(2, 1, 2));
     out.into_iter().find_map(|effect| match effect {
         Effect::Send {
-            message: Message::Promise { heard, .. },
+            message: Message::Promise { heard: observed, .. },
             ..
-        } => Some(heard),
+        } => Some(observed),
         _ => None,
     })
 }
@@ -309,8 +309,8 @@ fn a_server_that_starts_again_followed_no_leader_of_an_earlier_epoch() {
         followed: Some(ballot(1, 9, 3)),
         ..RecoveredState::default()
     });
-    let heard = time_reported_in_next_epoch(&mut replica);
-    let whose = heard.map(|heard| heard.ballot);
+    let observed = time_reported_in_next_epoch(&mut replica);
+    let whose = observed.map(|observed| observed.ballot);
     assert_eq!(whose, Some(OPENING.ballot));
 }
 
@@ -318,7 +318,7 @@ fn a_server_that_starts_again_followed_no_leader_of_an_earlier_epoch() {
 #[test]
 fn a_pong_tells_of_what_is_on_the_disk_alone() {
     let mut replica = boot(RecoveredState::default());
-    let told = |replica: &mut Replica| {
+    let reported_slot = |replica: &mut Replica| {
         let ping = Message::Ping {
             round: 1,
             beat: LeaderBeat::default(),
@@ -342,8 +342,8 @@ fn a_pong_tells_of_what_is_on_the_disk_alone() {
     };
     receive(&mut replica, 2, decided);
     assert_eq!(replica.decided(), Slot::new(2));
-    assert_eq!(told(&mut replica), Some(Slot::new(0)), "on its way");
+    assert_eq!(reported_slot(&mut replica), Some(Slot::new(0)), "on its way");
     let (last, _) = replica.record_progress();
     replica.on_durable(NOW, last);
-    assert_eq!(told(&mut replica), Some(Slot::new(2)));
+    assert_eq!(reported_slot(&mut replica), Some(Slot::new(2)));
 }

@@ -96,30 +96,30 @@ impl AgreedClock {
         (self.value, self.at)
     }
 
-    /// Takes the clock `clock_ns` of a voter that answered a ping sent at `asked`. Ignores an
+    /// Takes the clock `clock_ns` of a voter that answered a ping sent at `ping_sent_at`. Ignores an
     /// answer that took longer than T_e, because it is too uncertain when the clock was read.
     pub(in crate::replica) fn on_voter_clock(
         &mut self,
         node: NodeId,
         clock_ns: u64,
-        asked: HostTime,
+        ping_sent_at: HostTime,
         now: HostTime,
     ) {
-        if now.since(asked) > ELECTION_TIMEOUT {
+        if now.since(ping_sent_at) > ELECTION_TIMEOUT {
             return;
         }
         let value = self.read(now);
         let known = self.voters.get_mut(&node);
         if let Some(voter) = known {
             voter.clock_ns = clock_ns;
-            voter.asked = asked;
+            voter.asked = ping_sent_at;
             return;
         }
         let mut voter = VoterClock {
             anchor_ns: clock_ns,
             anchor: value,
             clock_ns,
-            asked,
+            asked: ping_sent_at,
         };
         voter.reset(value, now);
         self.voters.insert(node, voter);
@@ -130,12 +130,12 @@ impl AgreedClock {
         let value = self.read(now);
         self.confirmed = self.confirmed.max(sent);
         self.reset_drifted_clocks(value, now);
-        let heard = self.voters.values().filter(|voter| voter.is_recent(now));
-        let mut said: Vec<ClusterTime> = heard.map(|voter| voter.read(now)).collect();
-        said.sort_unstable();
+        let recent = self.voters.values().filter(|voter| voter.is_recent(now));
+        let mut readings: Vec<ClusterTime> = recent.map(|voter| voter.read(now)).collect();
+        readings.sort_unstable();
         // The lower median of all clocks. The leader's own is not in the list, but time advances by
         // its steps.
-        if let Some(median) = said.get(said.len() / 2) {
+        if let Some(median) = readings.get(readings.len() / 2) {
             (self.allowed, self.judged) = (*median, now);
         } else if self.voters.is_empty() {
             (self.allowed, self.judged) = (value, now); // a cluster of one server
@@ -147,8 +147,8 @@ impl AgreedClock {
     /// the cost of fresh leases.
     fn reset_drifted_clocks(&mut self, value: ClusterTime, now: HostTime) {
         for voter in self.voters.values_mut() {
-            let says = voter.read(now);
-            if says.since(value) > ELECTION_TIMEOUT || value.since(says) > VOTER_LAG_MAX {
+            let reading = voter.read(now);
+            if reading.since(value) > ELECTION_TIMEOUT || value.since(reading) > VOTER_LAG_MAX {
                 voter.reset(value, now);
             }
         }

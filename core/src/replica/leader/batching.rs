@@ -44,8 +44,8 @@ impl LeaderState {
             .gathering
             .shortest
             .is_some_and(|took| took < NEAR_COMMIT_LATENCY);
-        let has_room = !self.queue.is_empty() && self.queue.len() < ENTRY_COST_MAX;
+        let has_capacity = !self.queue.is_empty() && self.queue.len() < ENTRY_COST_MAX;
         let until = self.proposed.front()?.since.plus(WAIT_MAX);
-        (self.gathering.is_loaded && is_near && has_room && now < until).then_some(until)
+        (self.gathering.is_loaded && is_near && has_capacity && now < until).then_some(until)
     }
 }

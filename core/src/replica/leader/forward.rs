@@ -13,8 +13,8 @@ impl Replica {
     /// which it only hears through others.
     fn reachable_leader(&self) -> Option<NodeId> {
         let leader = self.leader()?;
-        let heard_at = self.peers.get(&leader).and_then(|peer| peer.heard_at);
-        let answers = heard_at.is_some_and(|at| self.now.since(at) < LEADER_SILENCE);
+        let last_pong_at = self.peers.get(&leader).and_then(|peer| peer.heard_at);
+        let answers = last_pong_at.is_some_and(|at| self.now.since(at) < LEADER_SILENCE);
         (answers || leader == self.config.me()).then_some(leader)
     }
 

@@ -73,8 +73,8 @@ impl Replica {
             return;
         };
         let ballot = self.election.freshest_beat().ballot;
-        let heard = self.peers.values().filter(|peer| self.is_reachable(peer));
-        let promised = heard.map(|peer| peer.promised).max();
+        let reachable = self.peers.values().filter(|peer| self.is_reachable(peer));
+        let promised = reachable.map(|peer| peer.promised).max();
         if let Some(promised) = promised.filter(|promised| *promised > ballot) {
             let message = Message::Outranked { ballot, promised };
             out.push(Effect::send(leader, message));

@@ -38,9 +38,9 @@ impl ReadQueue {
 
     /// Adds a read. If there are `most` already, it is dropped, and the server that asked repeats
     /// it.
-    fn add(&mut self, asked: ReadOrigin, most: usize) {
+    fn add(&mut self, origin: ReadOrigin, most: usize) {
         if self.len() < most {
-            self.fresh.push(asked);
+            self.fresh.push(origin);
         }
     }
 
@@ -85,7 +85,7 @@ impl Replica {
         let fresh = core::mem::take(&mut self.reads.fresh);
         let waiting = fresh
             .into_iter()
-            .map(|asked| PendingRead { round, slot, asked });
+            .map(|origin| PendingRead { round, slot, asked: origin });
         self.reads.waiting.extend(waiting);
         self.start_ping_round(out);
     }
@@ -101,14 +101,14 @@ impl Replica {
         };
         let stamp = leading.agreed_time(now);
         let is_confirmed = |read: &mut PendingRead| read.round <= confirmed;
-        while let Some(PendingRead { slot, asked, .. }) =
+        while let Some(PendingRead { slot, asked: origin, .. }) =
             self.reads.waiting.pop_front_if(is_confirmed)
         {
-            let nonce = asked.nonce;
-            out.push(if asked.by == self.config.me() {
+            let nonce = origin.nonce;
+            out.push(if origin.by == self.config.me() {
                 Effect::ReadAt { nonce, slot, stamp }
             } else {
-                Effect::send(asked.by, Message::ReadAt { nonce, slot, stamp })
+                Effect::send(origin.by, Message::ReadAt { nonce, slot, stamp })
             });
         }
     }

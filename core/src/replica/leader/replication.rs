@@ -60,12 +60,12 @@ impl LeaderState {
         }
     }
 
-    /// Sends entries to a follower again, from `want` on, but nothing that it has acknowledged.
+    /// Sends entries to a follower again, from `missing` on, but nothing that it has acknowledged.
     /// Within one start of the follower a lower request is an older one (rule 7).
-    fn resend(&mut self, to: NodeId, want: Slot) {
+    fn resend(&mut self, to: NodeId, missing: Slot) {
         if let Some(progress) = self.progress.get_mut(&to) {
             let lowest = progress.acked.max(self.base).next();
-            progress.next = want.max(lowest).min(self.next);
+            progress.next = missing.max(lowest).min(self.next);
             progress.in_flight.clear();
             progress.commit_told = Slot::new(0);
         }
@@ -140,11 +140,11 @@ impl Replica {
         }
     }
 
-    /// Sends entries to a follower again that lacks those from `want` on.
+    /// Sends entries to a follower again that lacks those from `missing` on.
     pub(in crate::replica) fn rewind_follower(
         &mut self,
         from: NodeId,
-        want: Slot,
+        missing: Slot,
         out: &mut Vec<Effect>,
     ) {
         let Role::Leading(leading) = &mut self.role else {
@@ -153,10 +153,10 @@ impl Replica {
         let Some(progress) = leading.progress.get_mut(&from) else {
             return;
         };
-        if let Some(report) = progress.detect_data_loss(from, want.before()) {
+        if let Some(report) = progress.detect_data_loss(from, missing.before()) {
             return out.push(report);
         }
-        leading.resend(from, want);
+        leading.resend(from, missing);
     }
 
     /// Sends entries again to a follower that answers pings but makes no progress, since accepts or

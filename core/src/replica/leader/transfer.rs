@@ -158,7 +158,7 @@ impl Replica {
         best.or_else(|| self.successors().next().map(|(successor, _)| successor))
     }
 
-    fn begin_hand_over(&mut self, to: NodeId, why: TransferReason, out: &mut Vec<Effect>) {
+    fn begin_hand_over(&mut self, to: NodeId, reason: TransferReason, out: &mut Vec<Effect>) {
         let until = self.now.plus(TAKE_OVER_TIMEOUT);
         let Role::Leading(leading) = &mut self.role else {
             return;
@@ -171,7 +171,7 @@ impl Replica {
                 told_at: None,
             });
             self.leader_history.on_hand_over(to, leading.ballot());
-            out.push(Effect::HandingOver { to, why });
+            out.push(Effect::HandingOver { to, why: reason });
         }
     }
 
@@ -223,8 +223,8 @@ impl Replica {
         if is_busy || !leading.has_started() || !(settled || urgent) {
             return;
         }
-        if let Some((successor, why)) = self.find_better_leader(settled) {
-            self.begin_hand_over(successor, why, out);
+        if let Some((successor, reason)) = self.find_better_leader(settled) {
+            self.begin_hand_over(successor, reason, out);
         }
     }
 
@@ -233,12 +233,12 @@ impl Replica {
         if (self.stops || mine.space != DiskSpace::Enough)
             && let Some(successor) = self.fallback_successor()
         {
-            let why = if self.stops {
+            let reason = if self.stops {
                 TransferReason::Stops
             } else {
                 TransferReason::Space
             };
-            return Some((successor, why));
+            return Some((successor, reason));
         }
         if self.config.is_draining(self.config.me())
             && let Some((successor, _)) = self.best_successor(|_| true)
@@ -271,11 +271,11 @@ impl Replica {
             return;
         };
         let ballot = leading.ballot();
-        let Some(LeaderTransfer { to, told_at, .. }) = leading.hand_over else {
+        let Some(LeaderTransfer { to, told_at: notified_at, .. }) = leading.hand_over else {
             return;
         };
-        let is_told = told_at.is_some_and(|at| now.since(at) < PING_INTERVAL);
-        if is_told || leading.lag(to) != Some(0) {
+        let is_notified = notified_at.is_some_and(|at| now.since(at) < PING_INTERVAL);
+        if is_notified || leading.lag(to) != Some(0) {
             return;
         }
         if let Some(hand_over) = &mut leading.hand_over {

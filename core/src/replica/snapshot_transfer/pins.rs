@@ -37,11 +37,11 @@ impl SnapshotPins {
     ) {
         let newer = self.0.get(&peer).filter(|pin| pin.id == id);
         let newer = newer.map_or(0, |pin| pin.newer);
-        let asked_at = now;
+        let requested_at = now;
         let pin = SnapshotPin {
             id,
             chunks,
-            asked_at,
+            asked_at: requested_at,
             newer,
         };
         self.0.insert(peer, pin);
@@ -68,8 +68,8 @@ impl SnapshotPins {
 
     /// Releases snapshots that no peer has asked for lately.
     pub(super) fn expire(&mut self, now: HostTime) {
-        let is_wanted = |pin: &SnapshotPin| now.since(pin.asked_at) < PIN_TIMEOUT;
-        self.0.retain(|_, pin| is_wanted(pin));
+        let is_active = |pin: &SnapshotPin| now.since(pin.asked_at) < PIN_TIMEOUT;
+        self.0.retain(|_, pin| is_active(pin));
     }
 
     /// Releases all snapshots.

@@ -68,7 +68,7 @@ fn chunk(id: SnapshotId, index: u32) -> Message {
 
 /// The requested chunks, with the server that was asked for each.
 fn requested_chunks(effects: &[Effect]) -> Vec<(u64, u32)> {
-    let asked = effects.iter().filter_map(|effect| match effect {
+    let requested = effects.iter().filter_map(|effect| match effect {
         Effect::Send {
             to,
             message: Message::SnapshotGet { index, .. },
@@ -76,7 +76,7 @@ fn requested_chunks(effects: &[Effect]) -> Vec<(u64, u32)> {
         } => Some((to.get(), *index)),
         _ => None,
     });
-    asked.collect()
+    requested.collect()
 }
 
 fn received_chunks(effects: &[Effect]) -> Vec<u32> {
@@ -287,12 +287,12 @@ fn one_that_is_of_no_use_says_that_the_wanted_one_is_gone() {
 
 /// The source makes a snapshot at each of `slots`. Returns which older ones its disk must keep.
 fn make_snapshots(source: &mut Replica, slots: core::ops::Range<u64>) -> Vec<SnapshotId> {
-    let mut kept = Vec::new();
+    let mut pinned = Vec::new();
     for slot in slots {
-        kept = source.pin_snapshots();
+        pinned = source.pin_snapshots();
         source.on_snapshot_durable(snapshot(slot, 0xa4), 6);
     }
-    kept
+    pinned
 }
 
 #[test]
@@ -407,12 +407,12 @@ fn only_what_is_durable_is_offered_and_given() {
     assert!(receive(&mut source, 1, 1, get.clone()).is_empty());
     source.on_snapshot_durable(ID, 6);
     let peer = node(1);
-    let wants = Effect::LoadChunk {
+    let load_chunk = Effect::LoadChunk {
         peer,
         id: ID,
         index: 0,
     };
-    let loads = [wants];
+    let loads = [load_chunk];
     assert_eq!(receive(&mut source, 2, 1, get.clone()), loads);
     source.on_snapshot_durable(snapshot(95, 1), 3);
     source.on_snapshot_durable(snapshot(99, 2), 3);

@@ -109,11 +109,11 @@ fn a_load_reads_what_it_gives() {
     let mut next = 1;
     while next <= 3000 {
         let (entries, read) = load(&log.image, log.writer.index(), next, 3000);
-        let given: usize = entries.iter().map(|entry| entry.bytes().len()).sum();
-        assert!(given + 1000 > BATCH_BYTES_MAX || next > 2700, "as before");
+        let loaded_bytes: usize = entries.iter().map(|entry| entry.bytes().len()).sum();
+        assert!(loaded_bytes + 1000 > BATCH_BYTES_MAX || next > 2700, "as before");
         // Heads, seals, padding, and other slots' records in the first and last piece.
-        let most = given as u64 * 5 / 4 + 3 * PIECE_BYTES;
-        assert!(read <= most, "{read} bytes for {given}");
+        let most = loaded_bytes as u64 * 5 / 4 + 3 * PIECE_BYTES;
+        assert!(read <= most, "{read} bytes for {loaded_bytes}");
         next += entries.len() as u64;
     }
 }

@@ -105,8 +105,8 @@ fn check_record_in_group(
     back: usize,
 ) -> Result<CheckedRecord<'_>, DamageKind> {
     check_field("the replication group", 0, found.head.group.get().into())?;
-    let what = "the way back to the group's start";
-    check_field(what, to_u64(back), found.head.back.into())?;
+    let field = "the way back to the group's start";
+    check_field(field, to_u64(back), found.head.back.into())?;
     Ok(found)
 }
 

@@ -45,15 +45,15 @@ impl SlotRecords {
         }
     }
 
-    /// Adds a record. `place` is its position, in case its entry proves to be damaged.
+    /// Adds a record. `location` is its position, in case its entry proves to be damaged.
     pub(super) fn add_record(
         &mut self,
         found: &CheckedRecord<'_>,
-        place: LogDamage,
+        location: LogDamage,
     ) -> Result<(), DamageKind> {
         match found.head.kind {
-            RecordKind::Accepted => self.insert_if_preferred(Some(found.head.ballot), found, place),
-            RecordKind::Decided => self.insert_if_preferred(None, found, place),
+            RecordKind::Accepted => self.insert_if_preferred(Some(found.head.ballot), found, location),
+            RecordKind::Decided => self.insert_if_preferred(None, found, location),
             RecordKind::DecidedHint => self.decide_upto(found.head.slot),
             RecordKind::Seal | RecordKind::Pad => Ok(()),
         }
@@ -63,7 +63,7 @@ impl SlotRecords {
         &mut self,
         ballot: Option<Ballot>,
         found: &CheckedRecord<'_>,
-        place: LogDamage,
+        location: LogDamage,
     ) -> Result<(), DamageKind> {
         let slot = found.head.slot;
         self.followed = self.followed.max(ballot);
@@ -90,7 +90,7 @@ impl SlotRecords {
             ballot,
             hash,
             payload: Bytes::copy_from_slice(found.payload),
-            place,
+            place: location,
         };
         self.open.insert(slot, winner);
         Ok(())

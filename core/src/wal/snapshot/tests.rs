@@ -27,10 +27,10 @@ fn read(id: SnapshotId, file: &[u8]) -> Result<(Vec<Vec<u8>>, ChunkIndex), Snaps
     let mut reader = SnapshotReader::new(CLUSTER, id, file.len() as u64);
     let (mut chunks, mut at) = (Vec::new(), 0);
     while !reader.is_done() {
-        let wanted = reader.bytes_needed()?;
-        let chunk = reader.feed(&file[at..at + wanted])?;
+        let needed = reader.bytes_needed()?;
+        let chunk = reader.feed(&file[at..at + needed])?;
         chunks.extend(chunk.map(Vec::from));
-        at += wanted;
+        at += needed;
     }
     Ok((chunks, reader.finish()))
 }
@@ -57,9 +57,9 @@ fn what_was_written_is_read() {
     assert_eq!(contents, written);
     assert_eq!(contents.chunk_count(), 3);
     for (index, chunk) in (0..).zip(&chunks) {
-        let place = contents.chunk_range(index).unwrap();
-        let at = place.offset as usize;
-        let payload = contents.checked_payload(index, &file[at..at + place.bytes]);
+        let range = contents.chunk_range(index).unwrap();
+        let at = range.offset as usize;
+        let payload = contents.checked_payload(index, &file[at..at + range.bytes]);
         assert_eq!(payload, Ok(&chunk[..]));
     }
     assert_eq!(contents.chunk_range(3), None);
@@ -110,9 +110,9 @@ fn a_file_that_is_too_short_or_too_long_is_refused() {
 fn another_snapshots_file_is_refused_by_name() {
     let (file, contents) = file(9, 77, &[b"one"]);
     let problem = |id| read(id, &file).unwrap_err().problem;
-    let field = |what, expected, found| {
+    let field = |name, expected, found| {
         SnapshotProblem::Field(WrongField {
-            what,
+            what: name,
             expected,
             found,
         })
@@ -131,9 +131,9 @@ fn another_snapshots_file_is_refused_by_name() {
     );
     // A chunk with the same number and length from another snapshot.
     let (stranger, _) = self::file(10, 77, &[b"one"]);
-    let place = contents.chunk_range(0).unwrap();
-    let at = place.offset as usize;
-    let payload = contents.checked_payload(0, &stranger[at..at + place.bytes]);
+    let range = contents.chunk_range(0).unwrap();
+    let at = range.offset as usize;
+    let payload = contents.checked_payload(0, &stranger[at..at + range.bytes]);
     assert!(matches!(
         payload.unwrap_err().problem,
         SnapshotProblem::Crc { .. }
@@ -162,9 +162,9 @@ fn a_length_from_outside_is_never_believed() {
     let at = contents.chunk_range(0).unwrap().offset as usize;
     file[at + 12..at + 16].copy_from_slice(&u32::MAX.to_le_bytes());
     let damage = read(id(9, 77), &file).unwrap_err();
-    let room = (file.len() - at - PIECE_HEAD_BYTES) as u64;
-    let wanted = u64::from(u32::MAX);
-    assert_eq!(damage.problem, SnapshotProblem::Length { wanted, room });
+    let available = (file.len() - at - PIECE_HEAD_BYTES) as u64;
+    let needed = u64::from(u32::MAX);
+    assert_eq!(damage.problem, SnapshotProblem::Length { wanted: needed, room: available });
 }
 
 /// A file of arbitrary bytes gives an error or a snapshot, and nothing else happens.

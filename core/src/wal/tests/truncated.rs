@@ -138,13 +138,13 @@ fn only_segments_without_a_record_above_go() {
     // A late acceptance of a high slot keeps everything from its segment on.
     log.append(accepted(3, 90, entry(90, 1, 10)));
     log.sync();
-    let kept = log.writer.segment();
-    while log.writer.segment() <= kept.next() {
+    let segment = log.writer.segment();
+    while log.writer.segment() <= segment.next() {
         log.append(accepted(3, 41, entry(41, 1, 5000)));
         log.sync();
     }
-    assert_eq!(log.writer.first_needed_segment(Slot::new(89)), kept);
-    assert!(log.writer.first_needed_segment(Slot::new(90)) > kept);
+    assert_eq!(log.writer.first_needed_segment(Slot::new(89)), segment);
+    assert!(log.writer.first_needed_segment(Slot::new(90)) > segment);
 }
 
 /// The group that starts a segment may not be synced yet, so the log can't begin with it.

@@ -273,8 +273,8 @@ fn put_query_result(out: &mut BytesMut, reply: &Reply) -> u16 {
             put_flag(out, n::MORE, page.more);
             n::LIST
         }
-        Reply::Position { place, .. } => {
-            put_position(out, place.as_ref());
+        Reply::Position { place: position, .. } => {
+            put_position(out, position.as_ref());
             n::PLACE
         }
         Reply::DryRun { outcome, .. } => {

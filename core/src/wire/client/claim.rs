@@ -37,8 +37,8 @@ pub(super) fn read_acquire(registers: &Registers, execute: u16) -> Result<Acquir
     let wait_ms = match execute {
         n::SET_LOCK_WAIT => wait_ms.unwrap_or(WAIT_MS_MAX),
         _ if wait_ms.is_some_and(|wait_ms| wait_ms > 0) => {
-            let what = "SET_LOCK does not wait; SET_LOCK_WAIT does";
-            return Err(bad_value(n::LOCK_WAIT_TIMEOUT_MS, what));
+            let reason = "SET_LOCK does not wait; SET_LOCK_WAIT does";
+            return Err(bad_value(n::LOCK_WAIT_TIMEOUT_MS, reason));
         }
         _ => 0,
     };
@@ -86,9 +86,9 @@ pub(super) fn put_acquire<B: BufMut>(out: &mut B, acquire: &Acquire) -> u16 {
 /// The key and the signature of a claim that is signed.
 pub(super) fn read_claimant(
     registers: &Registers,
-    ask: &ClientRequest,
+    request: &ClientRequest,
 ) -> Result<Option<Box<Bound>>, RegisterError> {
-    let is_claim = matches!(ask.inner(), ClientRequest::Acquire(_));
+    let is_claim = matches!(request.inner(), ClientRequest::Acquire(_));
     if !is_claim || registers.text(n::UNLOCK_SIGNATURE).is_none() {
         return Ok(None);
     }
@@ -96,9 +96,9 @@ pub(super) fn read_claimant(
 }
 
 /// Writes the signature of a claim. Writes nothing for another request.
-pub(super) fn put_signature<B: BufMut>(out: &mut B, ask: &ClientRequest, by: &PrivateKey) {
-    if let ClientRequest::Acquire(claim) = ask {
-        let said = claim_signing_text(&claim.parts, &by.public());
-        put_fixed(out, n::UNLOCK_SIGNATURE, &by.sign_bytes(said.as_bytes()).0);
+pub(super) fn put_signature<B: BufMut>(out: &mut B, request: &ClientRequest, by: &PrivateKey) {
+    if let ClientRequest::Acquire(claim) = request {
+        let text = claim_signing_text(&claim.parts, &by.public());
+        put_fixed(out, n::UNLOCK_SIGNATURE, &by.sign_bytes(text.as_bytes()).0);
     }
 }

@@ -286,10 +286,10 @@ impl ClientConnection {
         &mut self,
         id: RequestId,
         client: &RetryIdentity,
-        ask: &ClientRequest,
+        request: &ClientRequest,
         out: &mut BytesMut,
     ) {
-        self.write_timed_request(id, client, ask, RequestTiming::default(), out);
+        self.write_timed_request(id, client, request, RequestTiming::default(), out);
     }
 
     /// Like [`Self::write_request`], for a request that names the answer and the renewal that it
@@ -298,27 +298,27 @@ impl ClientConnection {
         &mut self,
         id: RequestId,
         client: &RetryIdentity,
-        ask: &ClientRequest,
+        request: &ClientRequest,
         timing: RequestTiming,
         out: &mut BytesMut,
     ) {
         self.write_preamble(out);
         timing.sent_after.put(out, n::SENT_AFTER);
         timing.follows.put(out, n::RENEWAL);
-        let signed = self.key.as_ref().and_then(|key| ask.signed(key));
+        let signed = self.key.as_ref().and_then(|key| request.signed(key));
         let gets_tokens = matches!(
-            ask,
+            request,
             ClientRequest::Acquire(_) | ClientRequest::Read(Query::SessionContents { .. })
         );
         if let Some(key) = self.key.as_ref().filter(|_| gets_tokens) {
             key.public().put(out, n::UNLOCK_PUBLIC_KEY);
-            put_signature(out, ask, key);
+            put_signature(out, request, key);
         }
         if let Some(trace) = self.trace.named() {
             put_fixed(out, n::TRACE, &trace.0.to_be_bytes());
         }
-        let ask = signed.as_ref().unwrap_or(ask);
-        requests::put_request(out, &mut self.session, id, client, ask);
+        let request = signed.as_ref().unwrap_or(request);
+        requests::put_request(out, &mut self.session, id, client, request);
     }
 
     /// Writes a ping.

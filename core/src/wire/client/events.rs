@@ -43,7 +43,7 @@ fields! {
 
 impl Field for LockEventKind {
     fn put<B: BufMut>(&self, out: &mut B, register: u16) {
-        let event = EVENTS.iter().position(|what| what == self);
+        let event = EVENTS.iter().position(|kind| kind == self);
         let event = event.and_then(|at| u64::try_from(at + 1).ok());
         put_int(out, register, event.unwrap_or_default());
     }
@@ -88,7 +88,7 @@ impl Field for EventId {
 
 /// Reads a request that waits for an event. Only this server answers it.
 pub(super) fn read_watch(registers: &Registers, execute: u16) -> Result<Watch, RegisterError> {
-    let what = if execute == n::PLACE {
+    let target = if execute == n::PLACE {
         Watched::Position {
             ticket: Field::get(registers, n::TICKET)?,
             position: registers.int(n::POSITION).unwrap_or_default(),
@@ -97,7 +97,7 @@ pub(super) fn read_watch(registers: &Registers, execute: u16) -> Result<Watch, R
         Watched::Locks(read_event_query(registers)?)
     };
     let wait_ms = Field::get(registers, n::LOCK_WAIT_TIMEOUT_MS)?;
-    Ok(Watch { what, wait_ms })
+    Ok(Watch { what: target, wait_ms })
 }
 
 pub(super) fn read_event_query(registers: &Registers) -> Result<EventQuery, RegisterError> {
@@ -119,8 +119,8 @@ fn read_scope(registers: &Registers) -> Result<Scope, RegisterError> {
         return Ok(Scope::Locks { prefix, selector });
     }
     if prefix.is_some() || selector.is_some() {
-        let what = "name one lock or a selection, not both";
-        return Err(bad_value(n::LOCK_NAME, what));
+        let reason = "name one lock or a selection, not both";
+        return Err(bad_value(n::LOCK_NAME, reason));
     }
     registers.key().map(Scope::Lock)
 }
@@ -158,6 +158,6 @@ pub(super) fn put_event_page(out: &mut BytesMut, page: &EventPage) {
 
 /// Reads one row of an answer. `None` if this version does not know the kind of event.
 pub(super) fn read_lock_event(registers: &Registers) -> Result<Option<LockEvent>, RegisterError> {
-    let what = LockEventKind::find(registers, n::EVENT)?;
-    what.map(|_| LockEvent::get_fields(registers)).transpose()
+    let kind = LockEventKind::find(registers, n::EVENT)?;
+    kind.map(|_| LockEvent::get_fields(registers)).transpose()
 }

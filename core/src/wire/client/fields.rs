@@ -296,8 +296,8 @@ impl Field for Tags {
 
     fn find(from: &Registers, register: u16) -> Result<Option<Self>, RegisterError> {
         let tags = from.text(register).cloned().map(Self::parse).transpose();
-        let what = "the canonical bytes of pairs were expected, or none";
-        tags.map_err(|_| bad_value(register, what))
+        let reason = "the canonical bytes of pairs were expected, or none";
+        tags.map_err(|_| bad_value(register, reason))
     }
 }
 
@@ -323,8 +323,8 @@ impl Field for Key {
             return from.key().map(Some);
         }
         let key = from.text(register).cloned().map(Self::parse).transpose();
-        let what = "the canonical bytes of a key were expected";
-        key.map_err(|_| bad_value(register, what))
+        let reason = "the canonical bytes of a key were expected";
+        key.map_err(|_| bad_value(register, reason))
     }
 }
 
@@ -460,8 +460,8 @@ impl Field for PublicKey {
     fn find(from: &Registers, register: u16) -> Result<Option<Self>, RegisterError> {
         let key = from.bytes32(register).map(Self);
         if key.is_some_and(|key| !key.is_sound()) {
-            let what = "this proves nothing: it is not an Ed25519 key";
-            return Err(bad_value(register, what));
+            let reason = "this proves nothing: it is not an Ed25519 key";
+            return Err(bad_value(register, reason));
         }
         Ok(key)
     }
@@ -560,8 +560,8 @@ fn read_u64_list(from: &Registers, register: u16) -> Result<Vec<u64>, RegisterEr
     let bytes = from.text(register).cloned().unwrap_or_default();
     let (numbers, rest) = bytes.as_chunks();
     if !rest.is_empty() {
-        let what = "numbers of 8 bytes were expected";
-        return Err(bad_value(register, what));
+        let reason = "numbers of 8 bytes were expected";
+        return Err(bad_value(register, reason));
     }
     let numbers = numbers.iter();
     Ok(numbers.map(|bytes| u64::from_be_bytes(*bytes)).collect())

@@ -76,9 +76,9 @@ impl Field for Group {
 
     fn find(from: &Registers, register: u16) -> Result<Option<Self>, RegisterError> {
         let key = from.text(register).cloned().map(Key::parse).transpose();
-        let what = "the canonical bytes of pairs were expected";
+        let reason = "the canonical bytes of pairs were expected";
         Ok(key
-            .map_err(|_| bad_value(register, what))?
+            .map_err(|_| bad_value(register, reason))?
             .map(Self::from_key))
     }
 }

@@ -42,8 +42,8 @@ pub struct RegisterError {
 }
 
 impl RegisterError {
-    pub(super) const fn new(code: Code, number: u16, what: &'static str) -> Self {
-        Self { code, number, what }
+    pub(super) const fn new(code: Code, number: u16, reason: &'static str) -> Self {
+        Self { code, number, what: reason }
     }
 }
 
@@ -232,10 +232,10 @@ impl Registers {
 
     /// Checks that a register is 1. By it the client confirms that it knows the effect.
     pub(super) fn check_confirmed(&self, number: u16) -> Result<(), RegisterError> {
-        let what =
+        let reason =
             "the value must be 1: the lock is taken although its holder may still rely on it";
         let is_confirmed = self.flag(number)?.then_some(());
-        is_confirmed.ok_or(bad_value(number, what))
+        is_confirmed.ok_or(bad_value(number, reason))
     }
 
     /// The request's identifier. Zero if the client named none.
@@ -261,8 +261,8 @@ impl Registers {
             });
         };
         if self.int(n::LOCK_MODE).is_some() {
-            let what = "give a mode or permits, not both";
-            return Err(bad_value(n::PERMITS, what));
+            let reason = "give a mode or permits, not both";
+            return Err(bad_value(n::PERMITS, reason));
         }
         Ok(Mode::Permits {
             n: u32::try_from(permits).unwrap_or(u32::MAX),
@@ -317,12 +317,12 @@ impl Registers {
         match (self.value(n::LOCK_NAME), self.text(n::KEY_VALUES)) {
             (Some(RegisterValue::Path(Some(key))), None) => Ok(key.clone()),
             (Some(_), None) => {
-                let what = "a path of 1 to 1024 bytes of UTF-8 was expected";
-                Err(bad_value(n::LOCK_NAME, what))
+                let reason = "a path of 1 to 1024 bytes of UTF-8 was expected";
+                Err(bad_value(n::LOCK_NAME, reason))
             }
             (None, Some(pairs)) => Key::parse(pairs.clone()).map_err(|_| {
-                let what = "the canonical bytes of pairs were expected";
-                bad_value(n::KEY_VALUES, what)
+                let reason = "the canonical bytes of pairs were expected";
+                bad_value(n::KEY_VALUES, reason)
             }),
             (Some(_), Some(_)) => Err(bad_value(n::KEY_VALUES, "give a name or pairs, not both")),
             (None, None) => Err(missing_register(n::LOCK_NAME)),
@@ -330,20 +330,20 @@ impl Registers {
     }
 }
 
-const fn lock_set_error(why: PartsError) -> RegisterError {
-    let what = match why {
+const fn lock_set_error(error: PartsError) -> RegisterError {
+    let reason = match error {
         PartsError::Empty => "the claim names no lock",
         PartsError::Twice => "the claim names a lock twice",
         PartsError::TooMany { .. } => "a claim can name at most 64 locks",
         PartsError::TooLong { .. } => "the names of a claim's locks can have at most 16 KiB",
     };
-    bad_value(n::ADD_KEY, what)
+    bad_value(n::ADD_KEY, reason)
 }
 
 pub(super) const fn missing_register(number: u16) -> RegisterError {
     RegisterError::new(codes::MISSING, number, "a register was not set")
 }
 
-pub(super) const fn bad_value(number: u16, what: &'static str) -> RegisterError {
-    RegisterError::new(codes::BAD_VALUE, number, what)
+pub(super) const fn bad_value(number: u16, reason: &'static str) -> RegisterError {
+    RegisterError::new(codes::BAD_VALUE, number, reason)
 }

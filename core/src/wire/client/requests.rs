@@ -129,9 +129,9 @@ pub(super) fn put_request<B: BufMut>(
     stays: &mut Option<SessionId>,
     id: RequestId,
     client: &RetryIdentity,
-    ask: &ClientRequest,
+    request: &ClientRequest,
 ) {
-    let session = required_session(client, ask);
+    let session = required_session(client, request);
     if session != *stays {
         session.unwrap_or_default().put(out, n::SESSION_ID);
         *stays = session;
@@ -150,19 +150,19 @@ pub(super) fn put_request<B: BufMut>(
             put_int(out, n::DONE_THROUGH, done_through.get());
         }
     }
-    let execute = put_ask(out, ask);
+    let execute = put_ask(out, request);
     put_execute(out, execute);
 }
 
 /// The session that the request needs in `SESSION_ID`.
-fn required_session(client: &RetryIdentity, ask: &ClientRequest) -> Option<SessionId> {
-    let ask = ask.inner();
+fn required_session(client: &RetryIdentity, request: &ClientRequest) -> Option<SessionId> {
+    let request = request.inner();
     if let ClientRequest::Read(Query::Verify(verify))
-    | ClientRequest::Stale(Query::Verify(verify)) = ask
+    | ClientRequest::Stale(Query::Verify(verify)) = request
     {
         return verify.session;
     }
-    let session = ask.proved_in().flatten().or(ask.session());
+    let session = request.proved_in().flatten().or(request.session());
     session.or(client.session())
 }
 
@@ -184,8 +184,8 @@ pub(super) fn read_request(
         Err(_) if hides => (ZoneId::new(0), true),
         Err(bad) => return Err(bad),
     };
-    let ask = read_request_body(registers, execute)?;
-    let client = read_retry_identity(registers, matches!(ask, ClientRequest::Acquire(_)))?;
+    let body = read_request_body(registers, execute)?;
+    let client = read_retry_identity(registers, matches!(body, ClientRequest::Acquire(_)))?;
     let trace = registers.bytes16(n::TRACE).map_or(0, u128::from_be_bytes);
     Ok(Box::new(Request {
         zone,
@@ -194,7 +194,7 @@ pub(super) fn read_request(
         client,
         trace: TraceId(trace),
         from: None,
-        claimant: read_claimant(registers, &ask)?,
+        claimant: read_claimant(registers, &body)?,
         timing: RequestTiming {
             arrived: None,
             sent_after: Field::get(registers, n::SENT_AFTER)?,
@@ -203,10 +203,10 @@ pub(super) fn read_request(
         ask: if elsewhere {
             let zone = registers.text(n::ZONE).cloned().unwrap_or_default();
             let zone = String::from_utf8_lossy(&zone).into_owned();
-            let ask = Box::new(ask);
-            ClientRequest::Elsewhere { zone, ask }
+            let body = Box::new(body);
+            ClientRequest::Elsewhere { zone, ask: body }
         } else {
-            ask
+            body
         },
     }))
 }
@@ -234,16 +234,16 @@ fn read_request_body(registers: &Registers, execute: u16) -> Result<ClientReques
     if registers.has_added_keys() && !may_have_many {
         return Err(bad_value(n::ADD_KEY, "only a claim can name several locks"));
     }
-    let mut ask = ask(registers, execute)?;
-    if let ClientRequest::FailAttempt { proof } = ask {
+    let mut request = request(registers, execute)?;
+    if let ClientRequest::FailAttempt { proof } = request {
         return read_failure_report(registers, proof);
     }
     if let ClientRequest::Read(Query::List(listing)) | ClientRequest::Stale(Query::List(listing)) =
-        &mut ask
+        &mut request
     {
         listing.limit = listing.limit.min(PAGE_MAX);
     }
-    Ok(ask)
+    Ok(request)
 }
 
 /// The tenant with this name, as this server knows it. A new tenant reaches all servers within a
@@ -254,8 +254,8 @@ fn read_zone(registers: &Registers, shared: &SharedConfig) -> Result<ZoneId, Reg
     };
     let name = core::str::from_utf8(name).ok();
     let zone = name.and_then(|name| shared.zone_named(name));
-    let what = "there is no such zone";
-    zone.ok_or(RegisterError::new(codes::UNKNOWN_ZONE, n::ZONE, what))
+    let reason = "there is no such zone";
+    zone.ok_or(RegisterError::new(codes::UNKNOWN_ZONE, n::ZONE, reason))
 }
 
 /// How the server recognizes a retry: by its number in the session, or otherwise by its identifier.

@@ -62,9 +62,9 @@ pub struct ServerConnection {
 }
 
 /// Whether the answer may give the connection the right to use another session.
-const fn proves_session(ask: &ClientRequest) -> bool {
+const fn proves_session(request: &ClientRequest) -> bool {
     matches!(
-        ask,
+        request,
         ClientRequest::OpenSession { .. } | ClientRequest::Resume { .. }
     )
 }
@@ -136,21 +136,21 @@ impl ServerConnection {
         connection
     }
 
-    /// Takes complete commands from the front of `bytes`. It adds requests to `asked`, and answers
+    /// Takes complete commands from the front of `bytes`. It adds requests to `requests`, and answers
     /// that the protocol gives by itself to `out`. After an error `out` names the reason. The
     /// caller sends it and closes the connection.
     pub fn read_requests(
         &mut self,
         config: &Config,
         bytes: &mut BytesMut,
-        asked: &mut Vec<IncomingRequest>,
+        requests: &mut Vec<IncomingRequest>,
         out: &mut BytesMut,
     ) -> Result<(), StreamError> {
         let mut rest = bytes.as_ref();
         let mut take_all = || {
             while let Some((command, len)) = lex(rest)? {
                 rest.advance(len);
-                self.on_command(config, command, asked, out)?;
+                self.on_command(config, command, requests, out)?;
             }
             Ok(())
         };
@@ -203,8 +203,8 @@ impl ServerConnection {
     }
 
     /// Lets the connection use a session that it opened, or whose secret it sent.
-    fn update_proved_sessions(&mut self, asked: Option<SessionId>, reply: &Reply) {
-        if let (Reply::Resumed, Some(session)) = (reply, asked) {
+    fn update_proved_sessions(&mut self, requested: Option<SessionId>, reply: &Reply) {
+        if let (Reply::Resumed, Some(session)) = (reply, requested) {
             self.proved.insert(session, None);
         }
         let Reply::Decided { answer, .. } = reply else {
@@ -222,7 +222,7 @@ impl ServerConnection {
         } else if let (
             Answer::Refused(Refusal::SessionGone | Refusal::SessionKilled),
             Some(session),
-        ) = (answer, asked)
+        ) = (answer, requested)
         {
             self.proved.set_ttl(session, 0);
         }
@@ -257,7 +257,7 @@ impl ServerConnection {
         &mut self,
         config: &Config,
         command: Command<'_>,
-        asked: &mut Vec<IncomingRequest>,
+        requests: &mut Vec<IncomingRequest>,
         out: &mut BytesMut,
     ) -> Result<(), StreamError> {
         let number = command.number;
@@ -269,8 +269,8 @@ impl ServerConnection {
             self.stream = found;
             return Ok(());
         }
-        let what = "this version does not serve it";
-        let unsupported = RegisterError::new(codes::UNSUPPORTED, number, what);
+        let reason = "this version does not serve it";
+        let unsupported = RegisterError::new(codes::UNSUPPORTED, number, reason);
         match (n::kind(number), command.param) {
             (Some(CommandRole::Reserved), Param::Nothing) => {
                 answers::put_register_error(out, self.reply_address(), number, unsupported);
@@ -278,7 +278,7 @@ impl ServerConnection {
             }
             // A claim must not be granted without a part that this version cannot read.
             (Some(CommandRole::Reserved), _) => self.registers().set_error(unsupported),
-            (_, Param::Nothing) => self.execute(config, number, asked, out),
+            (_, Param::Nothing) => self.execute(config, number, requests, out),
             (Some(_), _) => self.registers().set(command),
             (None, _) => {} // a register of a later version
         }
@@ -289,7 +289,7 @@ impl ServerConnection {
         &mut self,
         config: &Config,
         execute: u16,
-        asked: &mut Vec<IncomingRequest>,
+        requests: &mut Vec<IncomingRequest>,
         out: &mut BytesMut,
     ) {
         if execute == n::ADD_KEY {
@@ -308,7 +308,7 @@ impl ServerConnection {
             }
             n::HELLO => self.on_hello(config, to, out),
             _ => match self.open_request(config, execute, to) {
-                Ok(ask) => asked.push(ask),
+                Ok(request) => requests.push(request),
                 Err(bad) => answers::put_register_error(out, to, execute, bad),
             },
         }
@@ -318,8 +318,8 @@ impl ServerConnection {
     fn on_hello(&mut self, config: &Config, to: ReplyAddress, out: &mut BytesMut) {
         let meant = self.registers().bytes16(n::CLUSTER_ID);
         if meant.is_some_and(|meant| meant != config.cluster().0) {
-            let what = "this server belongs to another cluster";
-            let bad = RegisterError::new(codes::WRONG_CLUSTER, n::CLUSTER_ID, what);
+            let reason = "this server belongs to another cluster";
+            let bad = RegisterError::new(codes::WRONG_CLUSTER, n::CLUSTER_ID, reason);
             answers::put_register_error(out, to, n::HELLO, bad);
         } else {
             answers::put_hello(out, to, config);
@@ -340,8 +340,8 @@ impl ServerConnection {
         let mut request =
             requests::read_request(self.registers(), config.shared(), execute, hides)?;
         if self.open.len() >= REQUESTS_MAX {
-            let what = "too many requests of this connection are waiting for an answer";
-            return Err(RegisterError::new(codes::BUSY, execute, what));
+            let reason = "too many requests of this connection are waiting for an answer";
+            return Err(RegisterError::new(codes::BUSY, execute, reason));
         }
         self.check_session(&request, execute)?;
         if execute == n::AUTHENTICATE {
@@ -371,20 +371,20 @@ impl ServerConnection {
 
     /// Checks that this connection proved the session that the request uses.
     fn check_session(&mut self, request: &Request, execute: u16) -> Result<(), RegisterError> {
-        let ask = request.ask.inner();
+        let body = request.ask.inner();
         let requested = || self.open.values().filter(|open| open.may_prove).count();
-        if proves_session(ask) && !self.proved.try_reserve(requested()) {
-            let what = "a connection has at most 64 sessions";
-            return Err(RegisterError::new(codes::BUSY, execute, what));
+        if proves_session(body) && !self.proved.try_reserve(requested()) {
+            let reason = "a connection has at most 64 sessions";
+            return Err(RegisterError::new(codes::BUSY, execute, reason));
         }
-        let session = ask.session().filter(|_| !proves_session(ask));
+        let session = body.session().filter(|_| !proves_session(body));
         let session = session.or(request.client.session());
         if session.is_some_and(|session| !self.proved.record_use(session)) {
-            let what = "open or resume the session on this connection first";
+            let reason = "open or resume the session on this connection first";
             return Err(RegisterError::new(
                 codes::UNPROVED_SESSION,
                 n::SESSION_ID,
-                what,
+                reason,
             ));
         }
         Ok(())

@@ -46,20 +46,20 @@ fn server() -> ServerConnection {
 
 /// What the edge passes to the node, and what it answers itself.
 fn read(server: &mut ServerConnection, bytes: &[u8]) -> (Vec<IncomingRequest>, BytesMut) {
-    let (mut asked, mut out) = (Vec::new(), BytesMut::new());
+    let (mut incoming, mut out) = (Vec::new(), BytesMut::new());
     let mut buffer = BytesMut::from(bytes);
     server
-        .read_requests(&config(), &mut buffer, &mut asked, &mut out)
+        .read_requests(&config(), &mut buffer, &mut incoming, &mut out)
         .unwrap();
-    (asked, out)
+    (incoming, out)
 }
 
 fn messages(bytes: &mut BytesMut) -> Vec<Response> {
-    let (mut caller, mut heard) = (ClientConnection::default(), Vec::new());
+    let (mut caller, mut received) = (ClientConnection::default(), Vec::new());
     while let Some(message) = caller.read_response(bytes).unwrap() {
-        heard.push(message);
+        received.push(message);
     }
-    heard
+    received
 }
 
 fn path(name: &str) -> Key {
@@ -74,15 +74,15 @@ const ID: RequestId = RequestId::new(9);
 fn prove_session(server: &mut ServerConnection) {
     let mut out = BytesMut::new();
     put_int(&mut out, opcodes::STREAM_ID, 63);
-    let ask = ClientRequest::Resume {
+    let request = ClientRequest::Resume {
         session: SESSION,
         secret: Token([3; 32]),
     };
-    ClientConnection::default().write_request(ID, &RetryIdentity::None, &ask, &mut out);
+    ClientConnection::default().write_request(ID, &RetryIdentity::None, &request, &mut out);
     put_int(&mut out, opcodes::STREAM_ID, 0);
-    let (asked, _) = read(server, &out);
+    let (incoming, _) = read(server, &out);
     let resumed = crate::node::output::Reply::Resumed;
-    assert!(server.write_reply(&config(), asked[0].number, &resumed, &mut out));
+    assert!(server.write_reply(&config(), incoming[0].number, &resumed, &mut out));
 }
 
 fn in_session(seq: u64) -> RetryIdentity {

@@ -74,12 +74,12 @@ pub(super) fn put_verdict(out: &mut BytesMut, verdict: &Verdict) {
 }
 
 /// Writes the position of a waiting claim, or nothing if it does not wait any more.
-pub(super) fn put_position(out: &mut BytesMut, place: Option<&PositionView>) {
-    let Some(place) = place else {
+pub(super) fn put_position(out: &mut BytesMut, position: Option<&PositionView>) {
+    let Some(position) = position else {
         return;
     };
-    put_rows(out, &place.ahead, n::WAITER_ROW);
-    place.ticket.put(out, n::TICKET);
-    place.position.put(out, n::POSITION);
-    place.eta_ms.put(out, n::ETA_MS);
+    put_rows(out, &position.ahead, n::WAITER_ROW);
+    position.ticket.put(out, n::TICKET);
+    position.position.put(out, n::POSITION);
+    position.eta_ms.put(out, n::ETA_MS);
 }

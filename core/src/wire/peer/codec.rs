@@ -222,11 +222,11 @@ impl<'de, T: Deserialize<'de>> Visitor<'de> for ListVisitor<T> {
     }
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Result<BoundedVec<T>, A::Error> {
-        let said = items.size_hint().unwrap_or(0);
-        if said > PARTS_MAX {
-            return Err(A::Error::invalid_length(said, &self));
+        let declared_len = items.size_hint().unwrap_or(0);
+        if declared_len > PARTS_MAX {
+            return Err(A::Error::invalid_length(declared_len, &self));
         }
-        let mut list = Vec::with_capacity(said.min(256));
+        let mut list = Vec::with_capacity(declared_len.min(256));
         while let Some(item) = items.next_element()? {
             if list.len() == PARTS_MAX {
                 return Err(A::Error::invalid_length(list.len(), &self));

@@ -79,7 +79,7 @@ fn samples() -> Vec<(&'static str, Message)> {
         Proposal { number: 2, command: Bytes::new(), trace: TraceId::default() },
     ];
     let stamp = ClusterTime::from_nanos(77);
-    let heard = ObservedTime { ballot: ballot(5), stamp };
+    let observed = ObservedTime { ballot: ballot(5), stamp };
     let started = LeadershipStart { ballot: ballot(4), slot: slot(4) };
     let mark = ConfigVersion { change: ChangeId::new(5), hash: 300 };
     vec![
@@ -89,7 +89,7 @@ fn samples() -> Vec<(&'static str, Message)> {
         ("pre_vote", Message::PreVote { ballot: ballot(6), decided: slot(7) }),
         ("pre_vote_reply", Message::PreVoteReply { ballot: ballot(6), granted: false, promised: ballot(7) }),
         ("prepare", Message::Prepare { ballot: ballot(6), from: Some(slot(8)), goes_on: true }),
-        ("promise", Message::Promise { ballot: ballot(6), first: slot(8), next: Some(slot(9)), decided: slot(7), heard, started, reports }),
+        ("promise", Message::Promise { ballot: ballot(6), first: slot(8), next: Some(slot(9)), decided: slot(7), heard: observed, started, reports }),
         ("accept", Message::Accept { ballot: ballot(6), base: slot(7), first: slot(8), entries: vec![entry(b"one"), entry(b"two")], commit: slot(7) }),
         ("accept_empty", Message::Accept { ballot: ballot(6), base: slot(7), first: slot(10), entries: vec![], commit: slot(9) }),
         ("accepted", Message::Accepted { ballot: ballot(6), upto: slot(9) }),
@@ -184,15 +184,15 @@ fn frames_come_out_of_a_stream_however_it_is_cut() {
         stream.extend_from_slice(&bytes_of(&body));
     }
     for piece in [1, 7, 64, 1000] {
-        let (mut buffer, mut heard) = (BytesMut::new(), Vec::new());
+        let (mut buffer, mut received) = (BytesMut::new(), Vec::new());
         for bytes in stream.chunks(piece) {
             buffer.put_slice(bytes);
             while let Some(frame) = decode(&mut buffer).unwrap() {
-                heard.push(frame.body);
+                received.push(frame.body);
             }
         }
-        let said: Vec<_> = bodies().into_iter().map(|(_, body)| body).collect();
-        assert_eq!(heard, said, "in pieces of {piece}");
+        let sent: Vec<_> = bodies().into_iter().map(|(_, body)| body).collect();
+        assert_eq!(received, sent, "in pieces of {piece}");
         assert!(buffer.is_empty());
     }
 }
@@ -216,13 +216,13 @@ fn a_number_that_no_server_counts_to_is_refused() {
         from: None,
         goes_on: false,
     };
-    let said = |message| parse(&bytes_of(&FrameBody::Message(message)));
-    assert!(said(prepare(COUNTED_BELOW - 1)).is_ok());
+    let round_trip = |message| parse(&bytes_of(&FrameBody::Message(message)));
+    assert!(round_trip(prepare(COUNTED_BELOW - 1)).is_ok());
     let catch_up = Message::CatchUp {
         from: Slot::new(u64::MAX),
     };
     for message in [prepare(COUNTED_BELOW), prepare(u64::MAX), catch_up] {
-        assert_eq!(said(message), Err(FrameError::Head));
+        assert_eq!(round_trip(message), Err(FrameError::Head));
     }
 }
 

@@ -54,12 +54,12 @@ impl Clients {
             Operation::Convert(convert) => self.session_with(command.zone, convert.fence),
             _ => return false,
         };
-        let asks = match command.client {
+        let session = match command.client {
             RetryIdentity::Session { id, .. } => Some(id),
             RetryIdentity::None | RetryIdentity::Key(_) => None,
         };
         let these = self.callers.iter_mut().filter(|one| {
-            !one.threads && one.zone == command.zone && [asks, converted].contains(&Some(one.id))
+            !one.threads && one.zone == command.zone && [session, converted].contains(&Some(one.id))
         });
         let mut was_busy = false;
         for one in these {

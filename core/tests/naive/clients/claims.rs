@@ -95,13 +95,13 @@ impl Clients {
 /// Numbers below this mean a claim for any of the locks, and the first one to try.
 const ANY: u8 = 4;
 
-const fn wait_of(drawn: u8) -> u64 {
-    [0, 0, 700, 3000, 9000, 60_000, 300_000, 900_000][drawn as usize % 8]
+const fn wait_of(choice: u8) -> u64 {
+    [0, 0, 700, 3000, 9000, 60_000, 300_000, 900_000][choice as usize % 8]
 }
 
 /// Half of the claims have no priority.
-const fn priority_of(drawn: u8) -> u8 {
-    match drawn {
+const fn priority_of(choice: u8) -> u8 {
+    match choice {
         0..=2 => 1,
         3 => 2,
         4 => 3,
@@ -111,8 +111,8 @@ const fn priority_of(drawn: u8) -> u8 {
 }
 
 /// Mostly none. While a lock delay lasts, little else happens.
-const fn delay_of(drawn: u8) -> u64 {
-    match drawn {
+const fn delay_of(choice: u8) -> u64 {
+    match choice {
         0 | 1 => 400,
         2 => 3000,
         3 => 20_000,
@@ -120,29 +120,29 @@ const fn delay_of(drawn: u8) -> u64 {
     }
 }
 
-pub(super) const fn ttl_of(drawn: u8) -> u64 {
-    [500, 1200, 3000, 10_000, 30_000, 600_000][drawn as usize % 6]
+pub(super) const fn ttl_of(choice: u8) -> u64 {
+    [500, 1200, 3000, 10_000, 30_000, 600_000][choice as usize % 6]
 }
 
 /// Some are longer than the ttl of a session.
-pub(super) const fn grace_of(drawn: u8) -> u64 {
-    [GRACE_MS_MIN, 6000, 20_000][drawn as usize % 3]
+pub(super) const fn grace_of(choice: u8) -> u64 {
+    [GRACE_MS_MIN, 6000, 20_000][choice as usize % 3]
 }
 
 /// How long a holder may keep a revoked lock: from less than it may believe to more than any ttl.
-pub(super) const fn revoke_delay_of(drawn: u8) -> u64 {
-    [0, 300, 2000, 6000, 20_000, 150_000][drawn as usize % 6]
+pub(super) const fn revoke_delay_of(choice: u8) -> u64 {
+    [0, 300, 2000, 6000, 20_000, 150_000][choice as usize % 6]
 }
 
 /// Mostly exclusive and shared, with permits for one key, and sometimes any mode.
-const fn mode_of(key: u8, drawn: u8) -> Mode {
-    match (key, drawn) {
+const fn mode_of(key: u8, choice: u8) -> Mode {
+    match (key, choice) {
         (_, 15) => Mode::Permits { n: 1, capacity: 3 },
         (_, 14) => Mode::ProtectedWrite,
         (2, 13) => Mode::Shared,
         (2, 12) => Mode::Permits { n: 1, capacity: 4 },
         (2, 0..=11) => Mode::Permits {
-            n: 1 + drawn as u32 % 3,
+            n: 1 + choice as u32 % 3,
             capacity: 3,
         },
         (3, 13) => Mode::Null,

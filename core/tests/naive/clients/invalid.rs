@@ -21,14 +21,14 @@ const CLAIMS: u8 = 15;
 const OF_NO_SESSION: u8 = 8;
 
 impl Clients {
-    pub(super) fn invalid_command(&mut self, sender: &Sender, what: u8) -> Command {
+    pub(super) fn invalid_command(&mut self, sender: &Sender, kind: u8) -> Command {
         let key = self.known.keys[0].clone();
-        let operation = if what < CLAIMS {
-            Operation::Acquire(invalid_claim(key, what))
+        let operation = if kind < CLAIMS {
+            Operation::Acquire(invalid_claim(key, kind))
         } else {
-            invalid_operation(key, what)
+            invalid_operation(key, kind)
         };
-        let sender = if what == OF_NO_SESSION {
+        let sender = if kind == OF_NO_SESSION {
             &Sender::Anonymous
         } else {
             sender
@@ -37,11 +37,11 @@ impl Clients {
     }
 }
 
-fn invalid_claim(key: Key, what: u8) -> Acquire {
+fn invalid_claim(key: Key, kind: u8) -> Acquire {
     let mut claim = Acquire::of(LockSet::one(key.clone(), Mode::Exclusive), Lifetime::Static);
     let lease = |ttl_ms| Lifetime::Lease { ttl_ms };
     let fixed = |ms| Lifetime::Fixed { ms };
-    match what {
+    match kind {
         0 => claim.life = lease(TTL_MS_MIN - 1),
         1 => claim.life = lease(TTL_MS_MAX + 1),
         2 => claim.wait_ms = WAIT_MS_MAX + 1,
@@ -68,7 +68,7 @@ fn invalid_claim(key: Key, what: u8) -> Acquire {
     claim
 }
 
-fn invalid_operation(key: Key, what: u8) -> Operation {
+fn invalid_operation(key: Key, kind: u8) -> Operation {
     let fence = Fence::new(1);
     let force = |key, reason, after_ms| {
         Operation::Force(Force {
@@ -88,7 +88,7 @@ fn invalid_operation(key: Key, what: u8) -> Operation {
             taints: None,
         })
     };
-    match what - CLAIMS {
+    match kind - CLAIMS {
         0 => force(key, "", None),
         1 => force(key, "it hangs", Some(WAIT_MS_MAX + 1)),
         2 => Operation::Convert(Convert {

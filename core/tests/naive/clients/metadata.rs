@@ -9,21 +9,21 @@ use tenure_core::protocol::key::Value;
 use tenure_core::protocol::tags::Tags;
 
 impl Clients {
-    pub(super) fn write_command(&mut self, drawn: &WriteSpec) -> Option<Command> {
-        let (zone, fence, key) = match drawn.grant {
+    pub(super) fn write_command(&mut self, spec: &WriteSpec) -> Option<Command> {
+        let (zone, fence, key) = match spec.grant {
             Some(nth) => {
-                let (zone, fence, key) = self.pick_grant(nth, drawn.key)?;
+                let (zone, fence, key) = self.pick_grant(nth, spec.key)?;
                 (zone, Some(fence), key)
             }
             None => {
-                let key = self.known.keys[usize::from(drawn.key) % 4].clone();
-                (zone_of(drawn.zone), None, key)
+                let key = self.known.keys[usize::from(spec.key) % 4].clone();
+                (zone_of(spec.zone), None, key)
             }
         };
         let mut written = self.written.iter();
         let now = written.find(|(of, on, _)| (*of, on) == (zone, &key));
         let now = now.map_or(0, |(.., version)| version.get());
-        let expect = match drawn.seen {
+        let expect = match spec.seen {
             0 => Some(0),
             1 => Some(now + 1),
             2..=5 => Some(now),
@@ -33,11 +33,11 @@ impl Clients {
             key,
             fence,
             expect: expect.map(Version::new),
-            value: drawn.value.map(value_of),
-            labels: drawn.labels.map(tags_of),
-            taints: drawn.taints.map(tags_of),
+            value: spec.value.map(value_of),
+            labels: spec.labels.map(tags_of),
+            taints: spec.taints.map(tags_of),
         };
-        Some(self.command_from(&drawn.sender, zone, Operation::Write(write)))
+        Some(self.command_from(&spec.sender, zone, Operation::Write(write)))
     }
 
     /// Mostly a fence of this lock or of another one. Rarely none, which removes the gate, or zero.
@@ -66,17 +66,17 @@ impl Clients {
 const GATES: u8 = 2;
 
 /// From an empty value to one that leaves room for little else.
-fn value_of(drawn: u8) -> Bytes {
-    Bytes::from(vec![b'v'; 40 * usize::from(drawn)])
+fn value_of(choice: u8) -> Bytes {
+    Bytes::from(vec![b'v'; 40 * usize::from(choice)])
 }
 
 /// Few tags, so that they meet, some with the same name and another value.
-pub(super) fn tags_of(drawn: u8) -> Tags {
+pub(super) fn tags_of(choice: u8) -> Tags {
     let (down, old) = (
         |n| ("down", Value::U8(n)),
         ("old", Value::Bytes(Vec::new())),
     );
-    let pairs = match drawn {
+    let pairs = match choice {
         1 => vec![down(1)],
         2 => vec![down(2)],
         3 => vec![down(1), old],

@@ -25,9 +25,9 @@ pub(super) struct RetryableGrant {
 impl Clients {
     /// Numbers a command. There is room between two numbers for late commands. Commands from before
     /// a restart of a server are ignored.
-    pub(super) fn command_id(&mut self, ask: &RequestSpec) -> CommandId {
+    pub(super) fn command_id(&mut self, spec: &RequestSpec) -> CommandId {
         self.command_ids += 1;
-        let (node, late) = match ask {
+        let (node, late) = match spec {
             RequestSpec::KeepAlive { by, .. }
             | RequestSpec::Detach { by, .. }
             | RequestSpec::Confirm { by, .. }
@@ -50,7 +50,7 @@ impl Clients {
 
     /// Sets until when a command may take effect. Commands that servers send on their own have no
     /// limit, and in the first level no command has one.
-    pub(super) fn set_times(&self, command: &mut Command, asked: &TimedRequest, now: u64) {
+    pub(super) fn set_times(&self, command: &mut Command, timed: &TimedRequest, now: u64) {
         let own = matches!(
             command.operation,
             Operation::Confirm { .. }
@@ -59,16 +59,16 @@ impl Clients {
                 | Operation::Unheard { .. }
         );
         command.validity = Validity::ALWAYS;
-        if let (false, Some(off)) = (own || self.level < Level::IN_TIME, asked.until) {
+        if let (false, Some(off)) = (own || self.level < Level::IN_TIME, timed.until) {
             command.validity.until = ClusterTime::from_nanos(now.saturating_add_signed(off));
         }
-        self.name_predecessor(command, &asked.ask);
+        self.name_predecessor(command, &timed.ask);
     }
 
     /// Lets a renewal name what it follows: the present state of its lease, another one, or none.
-    fn name_predecessor(&self, command: &mut Command, ask: &RequestSpec) {
+    fn name_predecessor(&self, command: &mut Command, spec: &RequestSpec) {
         let (Operation::Renew { fence, .. }, RequestSpec::Renew { knows, .. }) =
-            (&command.operation, ask)
+            (&command.operation, spec)
         else {
             return;
         };
@@ -95,8 +95,8 @@ impl Clients {
         for event in events {
             match event {
                 Event::Answered { command_id, answer } => {
-                    let asked = commands.iter().find(|one| one.command_id == *command_id);
-                    let client = asked.map(|one| one.client);
+                    let request = commands.iter().find(|one| one.command_id == *command_id);
+                    let client = request.map(|one| one.client);
                     let Some(client) = client.filter(|client| *client != RetryIdentity::None)
                     else {
                         continue;
@@ -161,14 +161,14 @@ impl Clients {
         let last: Vec<&RetryableGrant> = last.collect();
         let nth = usize::from(nth).checked_rem(last.len());
         let named = last[nth.filter(|_| self.level >= Level::IN_TIME)?];
-        let unheard = Operation::Unheard(UndeliveredGrant {
+        let undelivered = Operation::Unheard(UndeliveredGrant {
             fence: named.fence,
             session: named.session,
             request: named.request.seq,
         });
         Some(Command {
             command_id: named.request,
-            ..command(named.zone, RetryIdentity::None, unheard)
+            ..command(named.zone, RetryIdentity::None, undelivered)
         })
     }
 

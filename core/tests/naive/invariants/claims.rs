@@ -12,16 +12,16 @@ impl Ledger {
     /// Checks a claim that is granted at once: it gets what it requested, and no lock with a taint
     /// that it does not tolerate.
     pub(super) fn check_grant_matches_claim(&self, claim: &Acquire, grant: &Grant) -> Checked {
-        let shown = || format!("{grant:?} of {claim:?}");
+        let details = || format!("{grant:?} of {claim:?}");
         // A re-entrant claim may get more locks, which its session had already.
         let whole =
             grant.entered > 1 || is_complete_grant(&claim.parts, claim.any.is_some(), &grant.parts);
-        ensure(whole, "all or nothing, or one of many", shown)?;
+        ensure(whole, "all or nothing, or one of many", details)?;
         // A session that holds a lock keeps it in spite of taints, and may enter it again.
         let mut parts = grant.parts.iter();
         let may =
             grant.entered > 1 || parts.all(|part| self.tolerates_taints(grant.zone, claim, part));
-        ensure(may, "taints keep claims out", shown)
+        ensure(may, "taints keep claims out", details)
     }
 
     /// The locks in whose queues a claim waits from now on.
@@ -36,10 +36,10 @@ impl Ledger {
 }
 
 /// Whether these are all locks that a claim should get.
-pub(super) fn is_complete_grant(asked: &LockSet, any: bool, given: &LockSet) -> bool {
-    let count = if any { 1 } else { asked.count() };
-    let named = |part: &Part| asked.of(&part.key).is_some();
-    given.count() == count && given.iter().all(named)
+pub(super) fn is_complete_grant(requested: &LockSet, any: bool, granted: &LockSet) -> bool {
+    let count = if any { 1 } else { requested.count() };
+    let named = |part: &Part| requested.of(&part.key).is_some();
+    granted.count() == count && granted.iter().all(named)
 }
 
 impl WaitingClaim {

@@ -22,24 +22,24 @@ impl LiveSession {
         self.ends = self.ends.max(floor);
     }
 
-    pub(super) fn on_keep_alive(&mut self, said: CommandId, now: u64, floor: u64) {
+    pub(super) fn on_keep_alive(&mut self, command_id: CommandId, now: u64, floor: u64) {
         self.kept = now + self.ttl_ms * MS;
         if self.grace_ms.is_none() {
             self.reports.clear();
         }
         let ends = self.kept;
-        self.record_report(Report { said, ends }, floor);
+        self.record_report(Report { said: command_id, ends }, floor);
     }
 
-    fn on_detach(&mut self, said: CommandId, now: u64, floor: u64) {
+    fn on_detach(&mut self, command_id: CommandId, now: u64, floor: u64) {
         let held_up = self
             .reports
             .iter()
-            .find(|report| report.said.node == said.node);
+            .find(|report| report.said.node == command_id.node);
         let held_up = held_up.map_or(0, |report| report.ends);
         if let Some(grace_ms) = self.grace_ms {
             let ends = held_up.min(now + grace_ms * MS);
-            self.record_report(Report { said, ends }, floor);
+            self.record_report(Report { said: command_id, ends }, floor);
         }
     }
 
@@ -79,14 +79,14 @@ impl Ledger {
             });
         };
         let lost = matches!(command.operation, Operation::Detach { .. });
-        let told = if lost {
+        let reported_end = if lost {
             alive.on_detach(command.command_id, now, floor);
             alive.ends
         } else {
             alive.on_keep_alive(command.command_id, now, floor);
             alive.alive_until()
         };
-        let (ends, left) = (alive.ends, told.saturating_sub(now) / MS);
+        let (ends, left) = (alive.ends, reported_end.saturating_sub(now) / MS);
         ensure(
             left == ttl_ms,
             "a session lives as long as a server holds it up",

@@ -11,17 +11,17 @@ use tenure_core::protocol::lock_set::{LockSet, Part};
 impl Ledger {
     /// Records a change to less, or to as much. It keeps the fence.
     pub(super) fn on_downgrade(&mut self, command: &Command, fence: Fence) -> Checked {
-        let shown = || format!("{command:?}");
+        let details = || format!("{command:?}");
         let Operation::Convert(convert) = &command.operation else {
-            return ensure(false, "a conversion needs a request", shown);
+            return ensure(false, "a conversion needs a request", details);
         };
         let held = self.held_mut(command.zone, fence);
         let Some(held) = held.filter(|_| fence == convert.fence) else {
-            return ensure(false, "only what is held is converted", shown);
+            return ensure(false, "only what is held is converted", details);
         };
         let less = is_covered(&held.parts, &convert.parts);
         held.parts = after_conversion(&held.parts, &convert.parts);
-        ensure(less, "more has another fence", shown)
+        ensure(less, "more has another fence", details)
     }
 
     /// Records what a conversion waits for: the locks whose mode it changes.
@@ -30,45 +30,45 @@ impl Ledger {
         zone: ZoneId,
         convert: &Convert,
     ) -> Result<LockSet, Violation> {
-        let shown = || format!("{convert:?}");
+        let details = || format!("{convert:?}");
         let once = self.waiting_conversion(zone, convert.fence).is_none();
-        ensure(once, "a grant is converted once at a time", shown)?;
+        ensure(once, "a grant is converted once at a time", details)?;
         let held = self.held_mut(zone, convert.fence);
         let Some(held) = held.filter(|held| !is_covered(&held.parts, &convert.parts)) else {
-            return Err(Violation("a downgrade never waits", shown()));
+            return Err(Violation("a downgrade never waits", details()));
         };
         Ok(changed_locks(&held.parts, &convert.parts))
     }
 
     /// Records a change to more. It is a new grant with a higher fence than all before. It replaces
     /// the old one for the rest of its time.
-    pub(super) fn on_upgrade(&mut self, old: Fence, asked: &LockSet, grant: &Grant) -> Checked {
-        let shown = || format!("{old} is now {grant:?}");
+    pub(super) fn on_upgrade(&mut self, old: Fence, requested: &LockSet, grant: &Grant) -> Checked {
+        let details = || format!("{old} is now {grant:?}");
         let zone = grant.zone;
         let at = self
             .held
             .iter()
             .position(|held| (held.zone, held.fence) == (zone, old));
         let Some(at) = at else {
-            return ensure(false, "only what is held is converted", shown);
+            return ensure(false, "only what is held is converted", details);
         };
         let mut held = self.held.remove(at);
         self.check_new_fence(grant)?;
         ensure(
             held.wanted.is_none(),
             "a revoked grant is not upgraded",
-            shown,
+            details,
         )?;
         ensure(
-            !is_covered(&held.parts, asked),
+            !is_covered(&held.parts, requested),
             "less keeps the fence",
-            shown,
+            details,
         )?;
         self.anew
-            .push((zone, grant.fence, changed_locks(&held.parts, asked)));
+            .push((zone, grant.fence, changed_locks(&held.parts, requested)));
         self.check_grant_respects_delays(grant)?;
         (held.fence, held.renewals) = (grant.fence, 0);
-        held.parts = after_conversion(&held.parts, asked);
+        held.parts = after_conversion(&held.parts, requested);
         let left = held
             .ends
             .map(|ends| ends.saturating_sub(self.now) / 1_000_000);
@@ -76,7 +76,7 @@ impl Ledger {
             && grant.entered == held.entered
             && modes(&grant.parts) == modes(&held.parts)
             && (held.session.is_some() || grant.remaining_ms == left);
-        ensure(same, "more lasts no longer, and is all the rest", shown)?;
+        ensure(same, "more lasts no longer, and is all the rest", details)?;
         self.held.push(held);
         Ok(())
     }
@@ -85,7 +85,7 @@ impl Ledger {
     /// learn of it.
     pub(super) fn on_force(&mut self, step: &Step<'_>, held: &LiveGrant) -> Checked {
         let mut commands = step.input.commands.iter();
-        let asked = commands.any(|command| {
+        let is_requested = commands.any(|command| {
             let Operation::Force(force) = &command.operation else {
                 return false;
             };
@@ -93,7 +93,7 @@ impl Ledger {
             here && force.fence == held.fence && force.after_ms.is_none()
         });
         self.record_taken(held.session, held.fence);
-        ensure(asked, "only what was looked at is taken", || {
+        ensure(is_requested, "only what was looked at is taken", || {
             format!("{}", held.fence)
         })
     }
@@ -118,19 +118,19 @@ impl Ledger {
             Some((one.parts.of(key)?.mode, held.parts.of(key)?.mode))
         });
         let both: Vec<(Mode, Mode)> = both.collect();
-        let fine = both.iter().enumerate().all(|(at, (wanted, _))| {
+        let fine = both.iter().enumerate().all(|(at, (requested, _))| {
             let behind = both[at + 1..].iter();
-            match wanted {
+            match requested {
                 // Others may be served before a conversion that is not the first, and release
                 // permits.
                 Mode::Permits { .. } if at > 0 => true,
                 Mode::Permits { n, .. } => {
-                    let kept = behind.map(|(_, held)| permits(*held)).sum::<u32>();
-                    n + kept <= capacity(step, zone, key)
+                    let held_permits = behind.map(|(_, held)| permits(*held)).sum::<u32>();
+                    n + held_permits <= capacity(step, zone, key)
                 }
                 _ => behind
                     .into_iter()
-                    .all(|(_, held)| compatible(*held, *wanted)),
+                    .all(|(_, held)| compatible(*held, *requested)),
             }
         });
         ensure(fine || !step.settled, "no two convert for ever", || {
@@ -158,26 +158,26 @@ const fn permits(mode: Mode) -> u32 {
     }
 }
 
-fn is_covered(held: &LockSet, asked: &LockSet) -> bool {
-    asked.iter().all(|asked| {
-        let held = held.of(&asked.key).map(|part| part.mode);
-        held.is_some_and(|held| match (held, asked.mode) {
-            (Mode::Permits { n: held, .. }, Mode::Permits { n: asked, .. }) => asked <= held,
-            _ => covers(held, asked.mode),
+fn is_covered(held: &LockSet, requested: &LockSet) -> bool {
+    requested.iter().all(|requested| {
+        let held = held.of(&requested.key).map(|part| part.mode);
+        held.is_some_and(|held| match (held, requested.mode) {
+            (Mode::Permits { n: held, .. }, Mode::Permits { n: requested, .. }) => requested <= held,
+            _ => covers(held, requested.mode),
         })
     })
 }
 
 /// The requested changes. The other locks are not waited for.
-fn changed_locks(held: &LockSet, asked: &LockSet) -> LockSet {
+fn changed_locks(held: &LockSet, requested: &LockSet) -> LockSet {
     let held = modes(held);
     let same = |part: &&Part| held.contains(&(&part.key, without_capacity(part.mode)));
-    let changed = asked.iter().filter(|part| !same(part)).cloned();
+    let changed = requested.iter().filter(|part| !same(part)).cloned();
     LockSet::new(changed.collect()).expect("it asks for more")
 }
 
-fn after_conversion(held: &LockSet, asked: &LockSet) -> LockSet {
-    let parts = held.iter().map(|part| asked.of(&part.key).unwrap_or(part));
+fn after_conversion(held: &LockSet, requested: &LockSet) -> LockSet {
+    let parts = held.iter().map(|part| requested.of(&part.key).unwrap_or(part));
     LockSet::new(parts.cloned().collect()).expect("a claim stays one")
 }
 

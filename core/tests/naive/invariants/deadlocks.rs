@@ -30,7 +30,7 @@ impl Ledger {
         let mut waiting: Vec<&WaitingClaim> = waiting.collect();
         loop {
             let waits = |id: SessionId| waiting.iter().any(|one| one.session == Some(id));
-            let is_kept = |held: &&LiveGrant| {
+            let is_holder_waiting = |held: &&LiveGrant| {
                 let session = held.session.filter(|id| self.has_one_thread(*id));
                 session.is_some_and(waits)
             };
@@ -40,7 +40,7 @@ impl Ledger {
                 .held
                 .iter()
                 .filter(|held| held.zone == zone && !held.is_static);
-            let kept: Vec<&LiveGrant> = held.filter(is_kept).collect();
+            let stuck_grants: Vec<&LiveGrant> = held.filter(is_holder_waiting).collect();
             let served = waiting.iter().position(|one| {
                 // A claim for any lock waits for no particular holder, and ends with its wait.
                 if one.any {
@@ -52,7 +52,7 @@ impl Ledger {
                 let first = !waiting
                     .iter()
                     .any(|other| other.id != one.id && is_behind(other));
-                first && !kept.iter().any(|held| is_blocking(held, one))
+                first && !stuck_grants.iter().any(|held| is_blocking(held, one))
             });
             match served {
                 Some(at) => waiting.remove(at),
@@ -70,7 +70,7 @@ impl Ledger {
 fn is_blocking(held: &LiveGrant, of: &WaitingClaim) -> bool {
     let both = common_lock_modes(&held.parts, &of.parts);
     let mut both = both.iter();
-    of.converts != Some(held.fence) && both.any(|(held, asked)| !compatible(*held, *asked))
+    of.converts != Some(held.fence) && both.any(|(held, requested)| !compatible(*held, *requested))
 }
 
 fn has_common_lock(one: &LockSet, other: &LockSet) -> bool {

@@ -66,7 +66,7 @@ impl Ledger {
     }
 
     fn record_request(&mut self, command: &Command, name: RetryName, answer: &Answer) {
-        let kept = match (name, answer) {
+        let retained_until = match (name, answer) {
             (_, Answer::Refused(_)) => return,
             (RetryName::Number(..), _) => None,
             (RetryName::Key(_), _) => Some(retention_end(self.now)),
@@ -76,7 +76,7 @@ impl Ledger {
             name,
             operation: command.operation.clone(),
             answer: answer.clone(),
-            until: kept,
+            until: retained_until,
         });
     }
 

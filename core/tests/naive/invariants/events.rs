@@ -71,7 +71,7 @@ impl Ledger {
     }
 
     fn on_renewal(&mut self, command: &Command, answer: &Answer) -> Checked {
-        let is_kept = matches!(command.operation, Operation::KeepAlive { .. });
+        let is_keep_alive = matches!(command.operation, Operation::KeepAlive { .. });
         match answer {
             Answer::Renewed {
                 fence,
@@ -86,7 +86,7 @@ impl Ledger {
                 session,
                 ttl_ms,
                 taken,
-            } if is_kept => self.on_connection_report(command, *session, *ttl_ms, taken),
+            } if is_keep_alive => self.on_connection_report(command, *session, *ttl_ms, taken),
             _ => Ok(()),
         }
     }
@@ -184,15 +184,15 @@ impl Ledger {
     }
 
     /// Checks that a grant is new, or that its own session entered it again.
-    fn on_grant(&mut self, asked_by: Option<SessionId>, life: Lifetime, grant: &Grant) -> Checked {
-        let shown = || format!("{grant:?}");
+    fn on_grant(&mut self, requester: Option<SessionId>, life: Lifetime, grant: &Grant) -> Checked {
+        let details = || format!("{grant:?}");
         if let Some(held) = self.held_mut(grant.zone, grant.fence) {
             let once_more = held.entered > 0 && grant.entered == held.entered + 1;
             held.entered = grant.entered;
             held.delay_ms = held.delay_ms.max(grant.delay_ms);
-            ensure(once_more, "each entry is counted", shown)?;
-            let own = grant.session.is_some() && grant.session == asked_by;
-            return ensure(own, "only the session itself enters", shown);
+            ensure(once_more, "each entry is counted", details)?;
+            let own = grant.session.is_some() && grant.session == requester;
+            return ensure(own, "only the session itself enters", details);
         }
         self.check_new_fence(grant)?;
         let lasts = match life {
@@ -204,7 +204,7 @@ impl Ledger {
             Lifetime::Session => grant.session.is_some(),
             Lifetime::Fixed { .. } => false,
         };
-        ensure(whole, "a wait spends no time to live", shown)?;
+        ensure(whole, "a wait spends no time to live", details)?;
         self.held.push(LiveGrant {
             zone: grant.zone,
             fence: grant.fence,
@@ -348,9 +348,9 @@ impl Ledger {
             self.check_waiter_keeps_claim(step, &waiting)?;
         }
         if *answer == Answer::Refused(Refusal::Revoked) {
-            let told = was_revoked_before(step, &waiting);
+            let is_reported = was_revoked_before(step, &waiting);
             return ensure(
-                told,
+                is_reported,
                 "a conversion ends when its grant is wanted back",
                 || format!("{ticket}"),
             );
@@ -423,11 +423,11 @@ impl Ledger {
         let lived = self.sessions.iter().any(|one| one.id == session);
         self.sessions.retain(|one| one.id != session);
         let mut commands = step.input.commands.iter();
-        let asked = commands.any(
+        let is_requested = commands.any(
             |command| matches!(&command.operation, Operation::Kill(kill) if kill.session == session),
         );
         ensure(
-            lived && asked,
+            lived && is_requested,
             "a session ends by a kill if it is asked for",
             || format!("{session}"),
         )

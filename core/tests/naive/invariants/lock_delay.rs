@@ -31,14 +31,14 @@ impl Ledger {
 
     /// Checks that a new grant is compatible with the lost ones.
     pub(super) fn check_grant_respects_delays(&self, grant: &Grant) -> Checked {
-        let lasts = |kept: &&DelayedGrant| kept.zone == grant.zone && kept.ends > self.now;
-        for kept in self.kept.iter().filter(lasts) {
+        let lasts = |delayed: &&DelayedGrant| delayed.zone == grant.zone && delayed.ends > self.now;
+        for delayed in self.kept.iter().filter(lasts) {
             let fits = grant.parts.iter().all(|part| {
-                let lost = kept.parts.of(&part.key);
+                let lost = delayed.parts.of(&part.key);
                 lost.is_none_or(|lost| compatible(lost.mode, part.mode))
             });
             ensure(fits, "a lock delay keeps others out", || {
-                format!("{grant:?} beside {}, lost", kept.fence)
+                format!("{grant:?} beside {}, lost", delayed.fence)
             })?;
         }
         Ok(())
@@ -46,12 +46,12 @@ impl Ledger {
 
     /// Checks that each lock delay belongs to a lost grant, and is not longer than requested.
     pub(super) fn check_lock_delays(&self, step: &Step<'_>) -> Checked {
-        let mut told: Vec<(ZoneId, Fence, &Key)> = Vec::new();
-        for kept in self.kept.iter().filter(|kept| kept.ends > self.now) {
-            told.extend(
-                kept.parts
+        let mut expected: Vec<(ZoneId, Fence, &Key)> = Vec::new();
+        for delayed in self.kept.iter().filter(|delayed| delayed.ends > self.now) {
+            expected.extend(
+                delayed.parts
                     .iter()
-                    .map(|part| (kept.zone, kept.fence, &part.key)),
+                    .map(|part| (delayed.zone, delayed.fence, &part.key)),
             );
         }
         let mut seen: Vec<(ZoneId, Fence, &Key)> = Vec::new();
@@ -62,9 +62,9 @@ impl Ledger {
                     .map(|lost| (*zone, lost.fence, &lock.key)),
             );
         }
-        let agree = step.events_match_state(told.clone(), seen.clone());
+        let agree = step.events_match_state(expected.clone(), seen.clone());
         ensure(agree, "a lock delay begins with a loss, and ends", || {
-            format!("told {told:?}, seen {seen:?}")
+            format!("told {expected:?}, seen {seen:?}")
         })
     }
 }

@@ -19,30 +19,30 @@ pub(super) struct LockMetadata {
 
 impl Ledger {
     pub(super) fn on_written(&mut self, command: &Command, version: Version) -> Checked {
-        let shown = || format!("{command:?}: {version}");
+        let details = || format!("{command:?}: {version}");
         let Operation::Write(write) = &command.operation else {
-            return ensure(false, "only a write is answered as written", shown);
+            return ensure(false, "only a write is answered as written", details);
         };
         let (zone, key) = (command.zone, &write.key);
         let holds = write.fence.is_none_or(|fence| {
             let held = self.held_mut(zone, fence);
             held.is_some_and(|held| held.parts.of(key).is_some())
         });
-        ensure(holds, "a holder writes while it holds the lock", shown)?;
-        let card = self.metadata(zone, key).cloned();
-        let was = card.as_ref().map_or(0, |card| card.version.get());
+        ensure(holds, "a holder writes while it holds the lock", details)?;
+        let metadata = self.metadata(zone, key).cloned();
+        let was = metadata.as_ref().map_or(0, |metadata| metadata.version.get());
         let knew = write.expect.is_none_or(|seen| seen.get() == was);
-        ensure(knew, "no writer undoes what it has not seen", shown)?;
+        ensure(knew, "no writer undoes what it has not seen", details)?;
         self.written
             .retain(|one| (one.zone, &one.key) != (zone, key));
-        let Some(card) = apply_write(card, write, version) else {
-            return ensure(version.get() == 0, "what is empty was never written", shown);
+        let Some(metadata) = apply_write(metadata, write, version) else {
+            return ensure(version.get() == 0, "what is empty was never written", details);
         };
         let new = version > self.newest;
         self.newest = version;
         let key = key.clone();
-        self.written.push(LockMetadata { zone, key, card });
-        ensure(new, "versions only grow", shown)
+        self.written.push(LockMetadata { zone, key, card: metadata });
+        ensure(new, "versions only grow", details)
     }
 
     /// Checks that neither time nor other commands change what is written.
@@ -52,7 +52,7 @@ impl Ledger {
             // A gate is shown with the value, and also without one.
             let alone = (gate != NOTHING.gate).then_some(NOTHING);
             let written = self.metadata(*zone, &lock.key).cloned().or(alone);
-            let written = written.map(|card| MetadataView { gate, ..card });
+            let written = written.map(|metadata| MetadataView { gate, ..metadata });
             ensure(
                 written == lock.card,
                 "what is written on a lock stays",
@@ -67,7 +67,7 @@ impl Ledger {
         let known = claim.tolerates.pairs();
         let taints = self
             .metadata(zone, &part.key)
-            .map(|card| card.taints.pairs());
+            .map(|metadata| metadata.taints.pairs());
         let mut taints = taints.into_iter().flatten();
         taints.all(|taint| known.contains(&taint))
     }
@@ -75,9 +75,9 @@ impl Ledger {
     /// The size of everything that is written on the locks of a zone, with their names.
     pub(super) fn metadata_bytes(&self, zone: ZoneId) -> usize {
         let here = self.written.iter().filter(|one| one.zone == zone);
-        let bytes = here.map(|LockMetadata { key, card, .. }| {
-            let tags = [&card.labels, &card.taints].map(|tags| tags.as_bytes().len());
-            key.as_bytes().len() + card.value.len() + tags.iter().sum::<usize>()
+        let bytes = here.map(|LockMetadata { key, card: metadata, .. }| {
+            let tags = [&metadata.labels, &metadata.taints].map(|tags| tags.as_bytes().len());
+            key.as_bytes().len() + metadata.value.len() + tags.iter().sum::<usize>()
         });
         let alone = self.gates.iter().filter(|gate| gate.zone == zone);
         let alone = alone.filter(|gate| self.metadata(zone, &gate.key).is_none());

@@ -19,24 +19,24 @@ impl Ledger {
         let Operation::Pass { key, fence } = &command.operation else {
             return Ok(());
         };
-        let shown = || format!("{command:?}: {answer:?}");
+        let details = || format!("{command:?}: {answer:?}");
         let highest = self.gate(command.zone, key);
         match (answer, fence) {
             (Answer::Passed { gate }, Some(fence)) => {
                 let rises = gate == fence && *fence >= highest && fence.get() > 0;
-                ensure(rises, "no lower fence passes after a higher one", shown)?;
-                let given = self.was_granted(command.zone, *fence);
-                ensure(given, "what was never given passes nowhere", shown)?;
+                ensure(rises, "no lower fence passes after a higher one", details)?;
+                let was_granted = self.was_granted(command.zone, *fence);
+                ensure(was_granted, "what was never given passes nowhere", details)?;
             }
             (Answer::Passed { gate }, None) => {
-                ensure(gate.get() == 0, "a gate is taken away as a whole", shown)?;
+                ensure(gate.get() == 0, "a gate is taken away as a whole", details)?;
             }
             // A retry gets the first answer, even if the gate was removed since.
             (Answer::Refused(_), _) if command.client != RetryIdentity::None => return Ok(()),
             (Answer::Refused(Refusal::FenceBehind { gate }), fence) => {
                 let late = fence.is_some_and(|fence| fence < highest);
-                let told = late && *gate == highest;
-                return ensure(told, "only a late fence is refused", shown);
+                let is_justified = late && *gate == highest;
+                return ensure(is_justified, "only a late fence is refused", details);
             }
             _ => return Ok(()),
         }
@@ -62,6 +62,6 @@ impl Ledger {
     fn was_granted(&self, zone: ZoneId, fence: Fence) -> bool {
         let all = self.highest.iter().chain(&self.granted);
         let mut here = all.filter(|(of, _)| *of == zone);
-        here.any(|(_, given)| fence <= *given)
+        here.any(|(_, granted)| fence <= *granted)
     }
 }

@@ -138,20 +138,20 @@ impl Ledger {
                 None => who.and_then(|who| self.requested_conversion(zone, who)),
             };
             let here = match (change, served) {
-                (Some(asked), _) => passed.converts.is_some() && asked.of(&lock.key).is_some(),
+                (Some(requested), _) => passed.converts.is_some() && requested.of(&lock.key).is_some(),
                 (None, Some(grant)) => grant.parts.of(&lock.key).is_some(),
                 (None, None) => who.is_some_and(|who| {
                     let view = step.after.ticket(zone, who);
                     view.is_some_and(|view| view.parts.of(&lock.key).is_some())
                 }),
             };
-            let came_now = new_claim_priority(step, event, who).is_some_and(|priority| {
+            let is_new_arrival = new_claim_priority(step, event, who).is_some_and(|priority| {
                 let at = self.now;
                 passed.converts.is_none() && Arrival { at, priority }.overtakes(passed.came)
             });
             let chosen = who.is_some_and(|who| self.was_transferred_to(zone, who, &lock.key));
             let ahead = who.is_some_and(|who| ahead.contains(&who));
-            let came_back = who.is_some_and(|who| {
+            let has_returned = who.is_some_and(|who| {
                 let was = step.before.ticket(zone, who);
                 let passed =
                     |event: &Event| matches!(event, Event::PassedOver { ticket } if *ticket == who);
@@ -162,7 +162,7 @@ impl Ledger {
                     || was.is_some_and(|was| was.passed_over)
                     || step.events.iter().any(passed)
             });
-            let fair = !here || came_back || entered || offered || ahead || came_now || chosen;
+            let fair = !here || has_returned || entered || offered || ahead || is_new_arrival || chosen;
             ensure(fair, "no claim overtakes", || {
                 format!("{event:?} before {first} of {}", lock.key)
             })?;
@@ -187,12 +187,12 @@ impl Ledger {
 /// The priority of a claim that is served in the entry in which it came, at once or after it was
 /// queued.
 fn new_claim_priority(step: &Step<'_>, event: &Event, who: Option<TicketId>) -> Option<u8> {
-    let asked = |event: &Event| match event {
+    let command_priority = |event: &Event| match event {
         Event::Answered { command_id, .. } => priority_of(super::command_of(step, *command_id)?),
         _ => None,
     };
     let Some(who) = who else {
-        return asked(event);
+        return command_priority(event);
     };
     let mut all = step.events.iter();
     let queued = all.find(|event| match event {
@@ -202,7 +202,7 @@ fn new_claim_priority(step: &Step<'_>, event: &Event, who: Option<TicketId>) -> 
         } => *ticket == who,
         _ => false,
     });
-    asked(queued?)
+    command_priority(queued?)
 }
 
 const fn priority_of(command: &Command) -> Option<u8> {

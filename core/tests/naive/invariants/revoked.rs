@@ -35,46 +35,46 @@ impl Ledger {
         fence: Fence,
         remaining_ms: Option<u64>,
     ) -> Checked {
-        let shown = || format!("{command:?}: {remaining_ms:?} ms");
+        let details = || format!("{command:?}: {remaining_ms:?} ms");
         let (now, floor, zone) = (self.now, self.grace_floor(), command.zone);
-        let asked = match &command.operation {
+        let requested = match &command.operation {
             Operation::Force(force) if force.fence == fence => force.after_ms.map(|ms| (force, ms)),
             _ => None,
         };
         let held = self.held_mut(zone, fence);
         let held = held.filter(|held| held.life != Lifetime::Static);
         let held = held.map(|held| (held.session, held.ends));
-        let (Some((force, after_ms)), Some((session, ends))) = (asked, held) else {
-            return ensure(false, "only what was looked at is wanted back", shown);
+        let (Some((force, after_ms)), Some((session, ends))) = (requested, held) else {
+            return ensure(false, "only what was looked at is wanted back", details);
         };
-        let told = has_operator_event(step, zone, force, now, remaining_ms);
-        ensure(told, "the operator of a revocation is recorded", shown)?;
+        let is_reported = has_operator_event(step, zone, force, now, remaining_ms);
+        ensure(is_reported, "the operator of a revocation is recorded", details)?;
         let waits = self.waiting_conversion(zone, fence).is_some();
-        ensure(!waits, "a revoked grant is not upgraded", shown)?;
+        ensure(!waits, "a revoked grant is not upgraded", details)?;
         self.record_taken(session, fence);
-        let believes = ends.into_iter().chain(self.session_ends(session)).min();
-        let Some(believes) = believes else {
+        let valid_until = ends.into_iter().chain(self.session_ends(session)).min();
+        let Some(valid_until) = valid_until else {
             return ensure(
                 false,
                 "a holder that cannot be notified is not asked to release",
-                shown,
+                details,
             );
         };
         let held = self.held_mut(zone, fence).expect("it is held");
-        let mut wanted = Revocation {
-            ends: believes.max(now + after_ms * MS),
-            believes,
+        let mut revocation = Revocation {
+            ends: valid_until.max(now + after_ms * MS),
+            believes: valid_until,
         };
         // A repeated revocation never extends the time.
         if let Some(before) = held.wanted.take() {
-            wanted.ends = wanted.ends.min(before.ends);
-            wanted.believes = before.believes;
+            revocation.ends = revocation.ends.min(before.ends);
+            revocation.believes = before.believes;
         }
         if session.is_some() {
-            held.ends = Some(wanted.ends.max(floor));
+            held.ends = Some(revocation.ends.max(floor));
         }
-        let left = wanted.left_ms(now);
-        held.wanted = Some(wanted);
+        let left = revocation.left_ms(now);
+        held.wanted = Some(revocation);
         ensure(
             remaining_ms == Some(left),
             "a revoked grant lasts as long as was said, or as its holder may believe",
@@ -104,12 +104,12 @@ impl Ledger {
             _ => None,
         };
         let whole = new.unwrap_or(own);
-        let asked = now + whole * MS;
-        let mut ends = asked;
-        if let Some(wanted) = &mut held.wanted {
-            ends = ends.min(wanted.ends);
+        let requested_end = now + whole * MS;
+        let mut ends = requested_end;
+        if let Some(revocation) = &mut held.wanted {
+            ends = ends.min(revocation.ends);
             // The answer may be lost, but a holder that requests less believes less.
-            wanted.believes = wanted.believes.min(asked).max(now + ttl_ms * MS);
+            revocation.believes = revocation.believes.min(requested_end).max(now + ttl_ms * MS);
         }
         // A renewal shortens a lease only if it names the renewal before it. In the earlier levels
         // its server names the end instead.
@@ -119,9 +119,9 @@ impl Ledger {
             false => known.is_none() || known == held.leased_until,
         };
         held.renewals += 1;
-        let stays = !is_next && Some(asked) < held.leased_until;
+        let stays = !is_next && Some(requested_end) < held.leased_until;
         if !stays {
-            held.leased_until = Some(asked);
+            held.leased_until = Some(requested_end);
             held.ends = Some(ends.max(floor));
         }
         if !stays || counts {
@@ -132,7 +132,7 @@ impl Ledger {
             "a renewal tells if the end stays later",
             || format!("{fence}: {remaining_ms:?}"),
         )?;
-        let left = held.wanted.as_ref().map(|wanted| wanted.left_ms(now));
+        let left = held.wanted.as_ref().map(|revocation| revocation.left_ms(now));
         ensure(
             ttl_ms == ends.saturating_sub(now) / MS && revoked_ms == left,
             "a renewal gives a ttl, or what is left of what is wanted back",
@@ -142,12 +142,12 @@ impl Ledger {
 
     /// Checks that the holder of a revoked grant loses it only after it stopped believing in it.
     pub(super) fn check_validity_ended(&self, held: &LiveGrant, loss: &Loss) -> Checked {
-        let believes = held.wanted.as_ref().map_or(0, |wanted| wanted.believes);
+        let valid_until = held.wanted.as_ref().map_or(0, |revocation| revocation.believes);
         let hard = *loss != Loss::Expired;
         ensure(
-            hard || believes <= self.now,
+            hard || valid_until <= self.now,
             "no grant ends while its holder may believe in it",
-            || format!("{}: {believes}, {}", held.fence, self.now),
+            || format!("{}: {valid_until}, {}", held.fence, self.now),
         )
     }
 
@@ -155,8 +155,8 @@ impl Ledger {
     pub(super) fn cap_validity(&mut self, session: SessionId, ends: u64) {
         let own = self.held.iter_mut();
         let own = own.filter(|held| held.session == Some(session));
-        for wanted in own.filter_map(|held| held.wanted.as_mut()) {
-            wanted.believes = wanted.believes.min(ends);
+        for revocation in own.filter_map(|held| held.wanted.as_mut()) {
+            revocation.believes = revocation.believes.min(ends);
         }
     }
 
@@ -182,7 +182,7 @@ impl Ledger {
         &mut self,
         zone: ZoneId,
         session: SessionId,
-        told: &[TakenGrant],
+        reported: &[TakenGrant],
     ) -> Checked {
         let now = self.now;
         let mut all = self.sessions.iter();
@@ -191,19 +191,19 @@ impl Ledger {
         let mut taken = Vec::new();
         for fence in fences {
             let held = self.held_mut(zone, fence);
-            let wanted = held.and_then(|held| held.wanted.as_mut());
-            let remaining_ms = wanted.as_ref().map_or(0, |wanted| wanted.left_ms(now));
-            if let Some(wanted) = wanted {
-                let heard = lives.min(now + remaining_ms * MS);
-                wanted.believes = wanted.believes.max(heard);
+            let revocation = held.and_then(|held| held.wanted.as_mut());
+            let remaining_ms = revocation.as_ref().map_or(0, |revocation| revocation.left_ms(now));
+            if let Some(revocation) = revocation {
+                let reported_end = lives.min(now + remaining_ms * MS);
+                revocation.believes = revocation.believes.max(reported_end);
             }
             taken.push(TakenGrant {
                 fence,
                 remaining_ms,
             });
         }
-        ensure(taken == told, "a session hears what was taken", || {
-            format!("{taken:?}, and is told {told:?}")
+        ensure(taken == reported, "a session hears what was taken", || {
+            format!("{taken:?}, and is told {reported:?}")
         })
     }
 }

@@ -16,10 +16,10 @@ impl Ledger {
         fence: Fence,
         to: TicketId,
     ) -> Checked {
-        let shown = || format!("{command:?}");
+        let details = || format!("{command:?}");
         let zone = command.zone;
         self.check_zone_not_frozen(zone)?;
-        let asked = match &command.operation {
+        let is_requested = match &command.operation {
             Operation::Transfer {
                 fence: of, to: who, ..
             } => (*of, *who) == (fence, to),
@@ -27,21 +27,21 @@ impl Ledger {
         };
         let mut all = self.held.iter();
         let at = all.position(|held| (held.zone, held.fence) == (zone, fence));
-        let Some(at) = at.filter(|_| asked) else {
-            return ensure(false, "only what is held is handed on", shown);
+        let Some(at) = at.filter(|_| is_requested) else {
+            return ensure(false, "only what is held is handed on", details);
         };
         let old = self.held.remove(at);
         let may = old.entered <= 1 && old.wanted.is_none();
         ensure(
             may,
             "what others are in, or want back, is not handed on",
-            shown,
+            details,
         )?;
         let Some(next) = served_before_answer(step, command, to) else {
             return ensure(
                 false,
                 "the target of a transfer is served in the same step",
-                shown,
+                details,
             );
         };
         let parts = match next {
@@ -54,7 +54,7 @@ impl Ledger {
         };
         let (parts, known) = parts.expect("a served claim holds, or waits for its confirm");
         let about = parts.iter().any(|part| old.parts.of(&part.key).is_some());
-        ensure(about, "the target of a transfer waited for the lock", shown)?;
+        ensure(about, "the target of a transfer waited for the lock", details)?;
         // A client that got it in between would still have it, since nothing ends without an event.
         let held = self.held.iter().filter(|one| one.zone == zone);
         let held = held.filter(|one| Some(one.fence) != next);
@@ -65,7 +65,7 @@ impl Ledger {
         let others = held.map(|one| &one.parts);
         let mut others = others.chain(offered.map(|one| &one.parts));
         let fits = others.all(|others| are_compatible(others, &parts));
-        ensure(fits || !known, "no third one has it between the two", shown)?;
+        ensure(fits || !known, "no third one has it between the two", details)?;
         self.chosen.push((zone, to, old.parts));
         Ok(())
     }

@@ -31,14 +31,14 @@ impl Ledger {
 
     /// Checks that exactly the living grants are shown as holders, each with all of its keys.
     fn check_holders(&self, step: &Step<'_>) -> Checked {
-        let mut told: Vec<(ZoneId, Fence, &Key, Mode, u32)> = Vec::new();
+        let mut expected: Vec<(ZoneId, Fence, &Key, Mode, u32)> = Vec::new();
         for held in self
             .held
             .iter()
             .filter(|held| !self.is_over(held.session, held.ends))
         {
             for (key, mode) in modes(&held.parts) {
-                told.push((held.zone, held.fence, key, mode, held.entered));
+                expected.push((held.zone, held.fence, key, mode, held.entered));
             }
         }
         let mut seen = Vec::new();
@@ -48,15 +48,15 @@ impl Ledger {
                 seen.push((*zone, holder.fence, &lock.key, mode, holder.entered));
             }
         }
-        told.sort_unstable();
+        expected.sort_unstable();
         seen.sort_unstable();
-        ensure(told == seen, "all or nothing, and each end is told", || {
-            format!("told {told:?}, seen {seen:?}")
+        ensure(expected == seen, "all or nothing, and each end is told", || {
+            format!("told {expected:?}, seen {seen:?}")
         })
     }
 
     fn check_waiters(&self, step: &Step<'_>) -> Checked {
-        let mut told: Vec<(ZoneId, TicketId, &Key)> = Vec::new();
+        let mut expected: Vec<(ZoneId, TicketId, &Key)> = Vec::new();
         for waiting in &self.waiting {
             // A claim that is over may stay until an entry has room for its end.
             if self.is_wait_over(waiting) {
@@ -66,7 +66,7 @@ impl Ledger {
                 continue;
             }
             for part in waiting.parts.iter() {
-                told.push((waiting.zone, waiting.id, &part.key));
+                expected.push((waiting.zone, waiting.id, &part.key));
             }
         }
         let mut seen = Vec::new();
@@ -75,11 +75,11 @@ impl Ledger {
                 seen.push((*zone, waiter.ticket, &lock.key));
             }
         }
-        let agree = step.events_match_state(told.clone(), seen.clone());
+        let agree = step.events_match_state(expected.clone(), seen.clone());
         ensure(
             agree,
             "a claim waits in all of its lines, until it is told",
-            || format!("told {told:?}, seen {seen:?}"),
+            || format!("told {expected:?}, seen {seen:?}"),
         )
     }
 }
@@ -114,10 +114,10 @@ impl Ledger {
             let old = was.is_some_and(|was| was.holders.iter().any(|h| h.fence == fence));
             // An offer is not withdrawn, and its confirm makes a new holder. Locks that a
             // conversion leaves as they are also stay with the new grant.
-            let asked = self
+            let requested = self
                 .applied_conversion(zone, fence)
-                .map(|asked| asked.of(key));
-            old || ticket_of(step, zone, fence).is_some() || asked == Some(None)
+                .map(|requested| requested.of(key));
+            old || ticket_of(step, zone, fence).is_some() || requested == Some(None)
         });
         ensure(
             taken <= has || shrinks || drains,
@@ -130,7 +130,7 @@ impl Ledger {
     pub(super) fn applied_conversion(&self, zone: ZoneId, fence: Fence) -> Option<&LockSet> {
         let mut all = self.anew.iter();
         let found = all.find(|one| (one.0, one.1) == (zone, fence));
-        found.map(|(.., asked)| asked)
+        found.map(|(.., requested)| requested)
     }
 
     /// Checks that no claim waits without need: the first in all of its queues is served if its

@@ -47,8 +47,8 @@ impl WaitingClaim {
             return self.waits_until.min(now + nanos(POSITION_RETENTION));
         }
         let comes_back = self.callers.returns || self.converts.is_some();
-        let is_asked = level >= Level::IN_TIME && !comes_back;
-        now + if is_asked { ANSWER_MS } else { OFFER_MS } * MS
+        let is_probed = level >= Level::IN_TIME && !comes_back;
+        now + if is_probed { ANSWER_MS } else { OFFER_MS } * MS
     }
 }
 
@@ -69,14 +69,14 @@ impl WaitingClaim {
 
     /// A claim returns. If a session would deadlock otherwise, it is the last one from then on.
     fn allow_last_position(&mut self, step: &Step<'_>, now: u64) {
-        let came = &mut self.came;
+        let arrival = &mut self.came;
         let mut lines = step.after.locks.iter().flat_map(|(_, lock)| &lock.waiters);
         let is_last = lines.any(|one| {
-            let came_before = came.at + MS <= now || one.priority != came.priority;
-            one.ticket == self.id && one.waiting_ms == 0 && came_before
+            let arrived_before = arrival.at + MS <= now || one.priority != arrival.priority;
+            one.ticket == self.id && one.waiting_ms == 0 && arrived_before
         });
         if is_last {
-            (came.at, came.priority) = (now + 1, 0);
+            (arrival.at, arrival.priority) = (now + 1, 0);
         }
     }
 }
@@ -171,11 +171,11 @@ impl Ledger {
                 waiting.ends = waiting.waits_until.min(now + nanos(POSITION_RETENTION));
             }
             let was = step.before.ticket(waiting.zone, waiting.id);
-            let is_asked = waiting.needs_offer_in_session();
-            let is_moved = is_asked || is_gone_now || was.is_some_and(|view| view.passed_over);
+            let is_probed = waiting.needs_offer_in_session();
+            let is_moved = is_probed || is_gone_now || was.is_some_and(|view| view.passed_over);
             let view = step.after.ticket(waiting.zone, waiting.id);
             let is_back = waiting.offered && view.is_some_and(|view| !view.offered);
-            if is_back && is_asked && !waiting.callers.is_present(boots) {
+            if is_back && is_probed && !waiting.callers.is_present(boots) {
                 waiting.requeue_without_client(step, now);
             }
             if let (Some(all), Some(view), true) = (&waiting.any_of, view, is_moved) {
@@ -199,10 +199,10 @@ impl Ledger {
         grant: &Grant,
     ) -> Checked {
         let is_bound = waiting.life == Lifetime::Static && grant.life == Lifetime::Session;
-        let is_told = waiting.callers.is_present(&self.boots)
+        let is_reachable = waiting.callers.is_present(&self.boots)
             && Self::was_present(step, waiting.zone, waiting.id);
         ensure(
-            !(is_bound && is_told),
+            !(is_bound && is_reachable),
             "a client that waits for a static lock gets one",
             || format!("{grant:?}"),
         )
@@ -212,9 +212,9 @@ impl Ledger {
     /// or with its session, until the client asks again.
     pub(super) fn record_grant_delivery(&mut self, command: &Command, answer: &Answer) -> Checked {
         let (fence, ends, session) = match (&command.operation, command.client, answer) {
-            (Operation::Unheard(unheard), _, Answer::Renewed { fence, ttl_ms, .. }) => {
+            (Operation::Unheard(undelivered), _, Answer::Renewed { fence, ttl_ms, .. }) => {
                 let soon = self.now + nanos(POSITION_RETENTION);
-                let session = unheard.session.filter(|id| !self.is_over(Some(*id), None));
+                let session = undelivered.session.filter(|id| !self.is_over(Some(*id), None));
                 let ends = self.session_ends(session).unwrap_or(soon);
                 let whole = *ttl_ms == (ends - self.now) / MS;
                 ensure(whole, "a client has a while to ask again", || {
@@ -270,14 +270,14 @@ impl Ledger {
             Operation::CallerLeft { ticket, .. } => *ticket == waiting.id,
             _ => false,
         };
-        let is_asked = step.input.commands.iter().any(ends_it);
+        let is_requested = step.input.commands.iter().any(ends_it);
         let runs =
             |command_id: &CommandId| self.boots.contains(&(command_id.node, command_id.boot));
         let is_connected = waiting.converts.is_none()
             && waiting.session.is_none()
             && waiting.callers.requests.iter().any(runs);
         ensure(
-            is_asked || !is_connected || self.level < Level::IN_TIME,
+            is_requested || !is_connected || self.level < Level::IN_TIME,
             "a client that waits is not cancelled",
             || format!("{}", waiting.id),
         )

@@ -28,23 +28,23 @@ impl Zone {
     pub(super) fn grantable_locks(
         &self,
         ticket: &Ticket,
-        told: Option<&LockSet>,
+        reported: Option<&LockSet>,
     ) -> Option<LockSet> {
         let is_free = |part: &Part| {
             self.is_first_in_queue(ticket, &part.key) && self.is_compatible(part, ticket.converts)
         };
-        ticket.choose(is_free, told)
+        ticket.choose(is_free, reported)
     }
 }
 
 impl Ticket {
     /// All free locks of the claim, or one of them if any is enough. A new claim gets the first one
     /// from its starting point on. A waiting one gets any that became free in this entry, and
-    /// `told` shows which.
+    /// `reported` shows which.
     pub(super) fn choose(
         &self,
         is_free: impl Fn(&Part) -> bool,
-        told: Option<&LockSet>,
+        reported: Option<&LockSet>,
     ) -> Option<LockSet> {
         let Some(from) = &self.any else {
             return self.parts.iter().all(is_free).then(|| self.parts.clone());
@@ -54,8 +54,8 @@ impl Ticket {
         let free: Vec<LockSet> = free
             .map(|part| LockSet::one(part.key.clone(), part.mode))
             .collect();
-        let told = told.filter(|told| free.contains(told));
-        told.or(free.first()).cloned()
+        let reported = reported.filter(|reported| free.contains(reported));
+        reported.or(free.first()).cloned()
     }
 }
 

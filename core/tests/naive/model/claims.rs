@@ -29,7 +29,7 @@ impl Zone {
         claim: &Acquire,
         now: Nanos,
         limits: &Limits,
-        told: Option<&Answer>,
+        reported: Option<&Answer>,
     ) -> Answer {
         let session = session_of(command.client);
         let callers = ClientPresence::from_command(command);
@@ -38,11 +38,11 @@ impl Zone {
             claim,
             claim.parts.clone(),
             now,
-            told,
+            reported,
         );
         // Taints keep out only new holders. A session that holds the lock may enter it again.
         if claim.reentrant
-            && let Some(answer) = self.reenter(&whole, now, limits, told)
+            && let Some(answer) = self.reenter(&whole, now, limits, reported)
         {
             return answer;
         }
@@ -53,9 +53,9 @@ impl Zone {
         }
         let parts = match open {
             Ok(parts) if closed.is_empty() => parts,
-            Ok(_) | Err(_) => return reported_or_first(&closed, told).expect("a reason"),
+            Ok(_) | Err(_) => return reported_or_first(&closed, reported).expect("a reason"),
         };
-        let mut ticket = ticket((session, callers), claim, parts, now, told);
+        let mut ticket = ticket((session, callers), claim, parts, now, reported);
         if ticket.holder.is_empty() {
             ticket.holder = self.default_holder_name(session);
         }
@@ -69,20 +69,20 @@ impl Zone {
             .collect();
         let may_wait = claim.wait_ms > 0;
         if !free && !may_wait && reasons.is_empty() {
-            reasons.push(Answer::Refused(self.held_refusal(&ticket, now, told)));
+            reasons.push(Answer::Refused(self.held_refusal(&ticket, now, reported)));
         }
         let takes = has.as_ref().unwrap_or(&ticket.parts);
         reasons.extend(self.full_refusals(takes, !free && may_wait, limits));
         if !free && may_wait {
-            reasons.extend(self.deadlock_refusal(&ticket, limits, told));
+            reasons.extend(self.deadlock_refusal(&ticket, limits, reported));
         }
-        if let Some(answer) = reported_or_first(&reasons, told) {
+        if let Some(answer) = reported_or_first(&reasons, reported) {
             return answer;
         }
         self.record_capacities(&claim.parts);
         if let Some(parts) = has {
             let served = Ticket { parts, ..ticket };
-            return Answer::Granted(self.grant(&served, now, MachineChoices::fence(told)));
+            return Answer::Granted(self.grant(&served, now, MachineChoices::fence(reported)));
         }
         self.enqueue(ticket)
     }
@@ -114,12 +114,12 @@ impl Zone {
         &self,
         ticket: &Ticket,
         now: Nanos,
-        told: Option<&Answer>,
+        reported: Option<&Answer>,
     ) -> Refusal {
         let is_free = |part: &Part| {
             self.is_first_in_queue(ticket, &part.key) && self.is_compatible(part, ticket.converts)
         };
-        self.held_refusal_except(ticket, ticket.converts, is_free, now, told)
+        self.held_refusal_except(ticket, ticket.converts, is_free, now, reported)
     }
 
     /// The tables that have no room for a claim.
@@ -134,7 +134,7 @@ impl Zone {
         let tickets = waits && waiting + parts.count() > limits.tickets;
         let full = [(locks, Table::Locks), (tickets, Table::Tickets)];
         let full = full.into_iter().filter(|(is_full, _)| *is_full);
-        full.map(|(_, what)| Answer::Refused(Refusal::Quota { what }))
+        full.map(|(_, table)| Answer::Refused(Refusal::Quota { what: table }))
             .collect()
     }
 
@@ -157,7 +157,7 @@ impl Zone {
         claim: &Ticket,
         now: Nanos,
         limits: &Limits,
-        told: Option<&Answer>,
+        reported: Option<&Answer>,
     ) -> Option<Answer> {
         let (session, parts) = (claim.session, &claim.parts);
         let own = |grant: &Grant| grant.entered > 0 && grant.session == session;
@@ -177,7 +177,7 @@ impl Zone {
         let Some(at) = all.position(|grant| own(grant) && covered(grant)) else {
             let each = in_the_way.into_iter();
             let each = each.map(|one| Refusal::NotCovered { by: vec![one] });
-            return reported_or_first(&each.map(Answer::Refused).collect::<Vec<_>>(), told);
+            return reported_or_first(&each.map(Answer::Refused).collect::<Vec<_>>(), reported);
         };
         // A conversion will end the current token, so the lock can't be entered.
         if self.has_waiting_conversion(self.grants[at].fence) {
@@ -185,8 +185,8 @@ impl Zone {
         }
         let grant = &mut self.grants[at];
         if grant.entered >= limits.entries {
-            let what = Table::Entries;
-            return Some(Answer::Refused(Refusal::Quota { what }));
+            let table = Table::Entries;
+            return Some(Answer::Refused(Refusal::Quota { what: table }));
         }
         grant.entered += 1;
         if self.level >= Level::IN_TIME {
@@ -339,9 +339,9 @@ impl Zone {
         ends: Option<Fence>,
         is_free: impl Fn(&Part) -> bool,
         now: Nanos,
-        told: Option<&Answer>,
+        reported: Option<&Answer>,
     ) -> Refusal {
-        let told = match told {
+        let reported = match reported {
             Some(Answer::Refused(Refusal::Held { by })) => by.as_slice(),
             _ => &[],
         };
@@ -349,7 +349,7 @@ impl Zone {
         let all = self.blockers(now).into_iter();
         let all = all.filter(|(_, one)| Some(one.fence) != ends);
         let in_way = all.filter(|(key, _)| in_the_way(key));
-        let by = reported_or_all(in_way.map(|(_, blocker)| blocker).collect(), told);
+        let by = reported_or_all(in_way.map(|(_, blocker)| blocker).collect(), reported);
         Refusal::Held { by }
     }
 
@@ -399,10 +399,10 @@ fn ticket(
     claim: &Acquire,
     parts: LockSet,
     now: Nanos,
-    told: Option<&Answer>,
+    reported: Option<&Answer>,
 ) -> Ticket {
     Ticket {
-        id: MachineChoices::ticket(told),
+        id: MachineChoices::ticket(reported),
         any: first_choice(claim, &parts),
         parts,
         life: claim.life,
@@ -428,20 +428,20 @@ pub(super) const fn session_of(client: RetryIdentity) -> Option<SessionId> {
 }
 
 /// The named holders if all of them are right, or else all holders.
-pub(super) fn reported_or_all(all: Vec<Blocker>, told: &[Blocker]) -> Vec<Blocker> {
-    let honest = told.iter().all(|one| all.contains(one));
-    if honest && told.is_empty() == all.is_empty() {
-        told.to_vec()
+pub(super) fn reported_or_all(all: Vec<Blocker>, reported: &[Blocker]) -> Vec<Blocker> {
+    let honest = reported.iter().all(|one| all.contains(one));
+    if honest && reported.is_empty() == all.is_empty() {
+        reported.to_vec()
     } else {
         all
     }
 }
 
 /// The reported answer if it is one of the true ones, or else the first of them.
-pub(super) fn reported_or_first(true_ones: &[Answer], told: Option<&Answer>) -> Option<Answer> {
+pub(super) fn reported_or_first(true_ones: &[Answer], reported: Option<&Answer>) -> Option<Answer> {
     let first = true_ones.first()?;
-    let told = told.filter(|told| true_ones.contains(told));
-    Some(told.unwrap_or(first).clone())
+    let reported = reported.filter(|reported| true_ones.contains(reported));
+    Some(reported.unwrap_or(first).clone())
 }
 
 pub(super) const fn permits(mode: Mode) -> u64 {

@@ -13,7 +13,7 @@ impl Model {
         &mut self,
         configure: &Configure,
         is_late: bool,
-        told: Option<&Answer>,
+        reported: Option<&Answer>,
     ) -> Answer {
         if let Some((_, mark)) = self.changes.iter().find(|(made, _)| made == configure) {
             return Answer::Configured { mark: *mark };
@@ -27,13 +27,13 @@ impl Model {
         {
             reasons.push(Answer::Refused(Refusal::ConfigMoved { now: *now }));
         }
-        if let Some(answer) = reported_or_first(&reasons, told) {
+        if let Some(answer) = reported_or_first(&reasons, reported) {
             return answer;
         }
         let (Some(Answer::Configured { mark }), Change::Access { access, .. }) =
-            (told, &configure.change)
+            (reported, &configure.change)
         else {
-            panic!("a change that fits is made, and only zones are closed: {told:?}");
+            panic!("a change that fits is made, and only zones are closed: {reported:?}");
         };
         self.changes.push((configure.clone(), *mark));
         // The first zone is the one that has its name from the beginning.

@@ -32,28 +32,28 @@ impl Zone {
         now: Nanos,
         limits: &Limits,
         seen: &MachineChoices<'_>,
-        said: &mut Vec<Event>,
+        emitted: &mut Vec<Event>,
     ) -> Answer {
         let client = command.client;
-        let told = seen.answer(command.command_id);
+        let reported = seen.answer(command.command_id);
         match &command.operation {
-            Operation::Acquire(claim) => self.acquire(command, claim, now, limits, told),
+            Operation::Acquire(claim) => self.acquire(command, claim, now, limits, reported),
             Operation::Release { key, fence, all } => {
-                self.release(client, key, *fence, *all, now, told)
+                self.release(client, key, *fence, *all, now, reported)
             }
             Operation::Transfer { key, fence, to } => {
                 let has = |grant: &&Grant| grant.fence == *fence && grant.parts.of(key).is_some();
                 let grant = self.grants.iter().find(has).cloned();
-                self.transfer(grant, *to, now, seen, told, said)
+                self.transfer(grant, *to, now, seen, reported, emitted)
             }
             Operation::Renew { key, fence, ttl_ms } => {
                 self.renew(key, *fence, *ttl_ms, command.validity, now)
             }
-            Operation::Cancel { ticket } => self.cancel(client, *ticket, now, said),
+            Operation::Cancel { ticket } => self.cancel(client, *ticket, now, emitted),
             Operation::Confirm { ticket } => {
                 self.on_client_returned(*ticket, command.command_id, now, limits);
-                self.serve(now, limits, seen, said);
-                self.confirm(*ticket, command.command_id, now, told, said)
+                self.serve(now, limits, seen, emitted);
+                self.confirm(*ticket, command.command_id, now, reported, emitted)
             }
             Operation::CallerLeft {
                 ticket,
@@ -67,27 +67,27 @@ impl Zone {
                 if !self.tracks_presence_of(*ticket) {
                     return Answer::Refused(Refusal::NoSuchTicket);
                 }
-                self.on_client_left(*ticket, last, *returns, (now, limits), seen, said);
-                self.serve(now, limits, seen, said);
-                self.answer_report(*ticket, told)
+                self.on_client_left(*ticket, last, *returns, (now, limits), seen, emitted);
+                self.serve(now, limits, seen, emitted);
+                self.answer_report(*ticket, reported)
             }
-            Operation::Unheard(unheard) => {
+            Operation::Unheard(undelivered) => {
                 let request = CommandId {
-                    seq: unheard.request,
+                    seq: undelivered.request,
                     ..command.command_id
                 };
-                self.on_undelivered(unheard.fence, unheard.session, request, now)
+                self.on_undelivered(undelivered.fence, undelivered.session, request, now)
             }
-            Operation::OpenSession { .. } => self.open_session(command, now, limits, told),
+            Operation::OpenSession { .. } => self.open_session(command, now, limits, reported),
             Operation::KeepAlive { session } => self.keep_alive(*session, command.command_id, now),
             Operation::Detach { session } => self.detach(*session, command.command_id, now),
-            Operation::CloseSession { session } => self.close_session(*session, now, seen, said),
+            Operation::CloseSession { session } => self.close_session(*session, now, seen, emitted),
             Operation::Resize { key, capacity } => self.resize(key, *capacity),
-            Operation::Kill(kill) => self.kill_session(kill, now, seen, said),
-            Operation::Convert(convert) => self.convert(command, convert, now, limits, told),
-            Operation::Force(force) => self.force(force, now, limits, told, said),
-            Operation::Write(write) => self.write(write, limits, told),
-            Operation::Pass { key, fence } => self.pass_gate(key, *fence, limits, told),
+            Operation::Kill(kill) => self.kill_session(kill, now, seen, emitted),
+            Operation::Convert(convert) => self.convert(command, convert, now, limits, reported),
+            Operation::Force(force) => self.force(force, now, limits, reported, emitted),
+            Operation::Write(write) => self.write(write, limits, reported),
+            Operation::Pass { key, fence } => self.pass_gate(key, *fence, limits, reported),
             Operation::Configure(_) => panic!("it is about no zone"),
             Operation::SetLimit { .. }
             | Operation::RemoveLimit { .. }
@@ -108,7 +108,7 @@ impl Zone {
         fence: Fence,
         all: bool,
         now: Nanos,
-        told: Option<&Answer>,
+        reported: Option<&Answer>,
     ) -> Answer {
         let found = self
             .grants
@@ -128,7 +128,7 @@ impl Zone {
         };
         if grant.entered > 1 && !all {
             if client == RetryIdentity::None {
-                return invalid(told);
+                return invalid(reported);
             }
             grant.entered -= 1;
             return Answer::Released {
@@ -175,15 +175,15 @@ impl Zone {
             true => names_last,
             false => validity.follows.is_none_or(knows_end),
         };
-        let kept = grant
+        let retained_end = grant
             .leased_until
             .filter(|end| until < *end && !may_shorten);
-        if kept.is_none() {
+        if retained_end.is_none() {
             grant.leased_until = Some(until);
             let until = grant.revoked.map_or(until, |end| until.min(end));
             grant.until = Some(until.max(self.floor));
         }
-        if kept.is_none() || counts {
+        if retained_end.is_none() || counts {
             grant.life = Lifetime::Lease { ttl_ms };
         }
         grant.renewals += 1;
@@ -194,7 +194,7 @@ impl Zone {
             ttl_ms: left_ms(until),
             revoked_ms,
             renewal: counts.then_some(grant.renewals),
-            remaining_ms: kept.filter(|_| counts).map(left_ms),
+            remaining_ms: retained_end.filter(|_| counts).map(left_ms),
         }
     }
 
@@ -204,7 +204,7 @@ impl Zone {
         client: RetryIdentity,
         ticket: TicketId,
         now: Nanos,
-        said: &mut Vec<Event>,
+        emitted: &mut Vec<Event>,
     ) -> Answer {
         let caller = session_of(client);
         let may = |one: &Ticket| one.session.is_none() || one.session == caller;
@@ -212,7 +212,7 @@ impl Zone {
         if !found.is_some_and(may) {
             return Answer::Refused(Refusal::NoSuchTicket);
         }
-        self.end_ticket(ticket, Answer::Refused(Refusal::Cancelled), now, said);
+        self.end_ticket(ticket, Answer::Refused(Refusal::Cancelled), now, emitted);
         Answer::Cancelled { ticket }
     }
 
@@ -222,8 +222,8 @@ impl Zone {
         id: TicketId,
         by: CommandId,
         now: Nanos,
-        told: Option<&Answer>,
-        said: &mut Vec<Event>,
+        reported: Option<&Answer>,
+        emitted: &mut Vec<Event>,
     ) -> Answer {
         let mut all = self.tickets.iter();
         let Some(ticket) = all.find(|one| one.id == id).cloned() else {
@@ -243,8 +243,8 @@ impl Zone {
             true => ticket,
             false => self.as_served(ticket.clone(), ticket.parts),
         };
-        let grant = Answer::Granted(self.grant(&ticket, now, MachineChoices::fence(told)));
-        self.end_ticket(id, grant.clone(), now, said);
+        let grant = Answer::Granted(self.grant(&ticket, now, MachineChoices::fence(reported)));
+        self.end_ticket(id, grant.clone(), now, emitted);
         grant
     }
 
@@ -253,7 +253,7 @@ impl Zone {
         command: &Command,
         now: Nanos,
         limits: &Limits,
-        told: Option<&Answer>,
+        reported: Option<&Answer>,
     ) -> Answer {
         let Operation::OpenSession {
             ttl_ms,
@@ -273,13 +273,13 @@ impl Zone {
             reasons.push(Answer::Refused(Refusal::IdentifierInUse));
         }
         if self.sessions.len() >= limits.sessions {
-            let what = Table::Sessions;
-            reasons.push(Answer::Refused(Refusal::Quota { what }));
+            let table = Table::Sessions;
+            reasons.push(Answer::Refused(Refusal::Quota { what: table }));
         }
-        if let Some(answer) = reported_or_first(&reasons, told) {
+        if let Some(answer) = reported_or_first(&reasons, reported) {
             return answer;
         }
-        let id = MachineChoices::session(told);
+        let id = MachineChoices::session(reported);
         let mut session = Session {
             id,
             ttl_ms: *ttl_ms,
@@ -305,13 +305,13 @@ impl Zone {
         id: SessionId,
         now: Nanos,
         seen: &MachineChoices<'_>,
-        said: &mut Vec<Event>,
+        emitted: &mut Vec<Event>,
     ) -> Answer {
         if self.session(id).is_none() {
             return Answer::Refused(self.session_gone_refusal(id));
         }
         // The client closes its own session, so its claims are cancelled and its locks released.
-        self.end_session(id, &Refusal::Cancelled, None, now, seen, said);
+        self.end_session(id, &Refusal::Cancelled, None, now, seen, emitted);
         Answer::SessionClosed { session: id }
     }
 
@@ -321,7 +321,7 @@ impl Zone {
         kill: &Kill,
         now: Nanos,
         seen: &MachineChoices<'_>,
-        said: &mut Vec<Event>,
+        emitted: &mut Vec<Event>,
     ) -> Answer {
         let (id, cause) = (kill.session, kill.cause.clone());
         let Some(session) = self.session(id) else {
@@ -333,16 +333,16 @@ impl Zone {
             remaining_ms: (session.until - now) / MS,
         };
         self.killed.push(id);
-        said.push(Event::SessionKilled { session: id, cause });
+        emitted.push(Event::SessionKilled { session: id, cause });
         let lost = self.end_session(
             id,
             &Refusal::SessionKilled,
             Some(&Loss::Killed),
             now,
             seen,
-            said,
+            emitted,
         );
-        said.extend(lost);
+        emitted.extend(lost);
         answer
     }
 
@@ -448,9 +448,9 @@ fn has_valid_modes(parts: &LockSet) -> bool {
 
 /// Whether a write changes something and is within the limits.
 fn is_valid_write(write: &Write) -> bool {
-    let says = write.value.is_some() || write.labels.is_some() || write.taints.is_some();
+    let has_content = write.value.is_some() || write.labels.is_some() || write.taints.is_some();
     let value = write.value.as_ref().map_or(0, Bytes::len);
-    says && value <= VALUE_BYTES_MAX
+    has_content && value <= VALUE_BYTES_MAX
 }
 
 /// Whether a command that takes something from a client gives a reason.

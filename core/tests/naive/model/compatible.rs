@@ -23,12 +23,12 @@ const TABLE: [&str; 6] = [
 
 /// Whether two claims may hold a lock together in these modes. Permits and modes never do. Whether
 /// there are enough permits is checked elsewhere.
-pub(crate) fn compatible(held: Mode, asked: Mode) -> bool {
-    if let (Mode::Permits { .. }, Mode::Permits { .. }) = (held, asked) {
+pub(crate) fn compatible(held: Mode, requested: Mode) -> bool {
+    if let (Mode::Permits { .. }, Mode::Permits { .. }) = (held, requested) {
         return true;
     }
     let at = |mode| MODES.iter().position(|known| *known == mode);
-    match (at(held), at(asked)) {
+    match (at(held), at(requested)) {
         (Some(row), Some(column)) => TABLE[row].as_bytes()[column] == b'y',
         _ => false,
     }
@@ -36,8 +36,8 @@ pub(crate) fn compatible(held: Mode, asked: Mode) -> bool {
 
 /// Whether the held mode excludes every mode that the requested one excludes. Permits cover
 /// nothing.
-pub(crate) fn covers(held: Mode, asked: Mode) -> bool {
+pub(crate) fn covers(held: Mode, requested: Mode) -> bool {
     let known = |mode| MODES.contains(&mode);
-    let kept_out = |mode| MODES.iter().filter(move |m| !compatible(mode, **m));
-    known(held) && known(asked) && kept_out(asked).all(|other| !compatible(held, *other))
+    let excluded = |mode| MODES.iter().filter(move |m| !compatible(mode, **m));
+    known(held) && known(requested) && excluded(requested).all(|other| !compatible(held, *other))
 }

@@ -19,7 +19,7 @@ impl Zone {
         convert: &Convert,
         now: Nanos,
         limits: &Limits,
-        told: Option<&Answer>,
+        reported: Option<&Answer>,
     ) -> Answer {
         let fence = convert.fence;
         let has_all = |grant: &Grant| {
@@ -43,7 +43,7 @@ impl Zone {
         if self.access == Access::Frozen && !is_less {
             reasons.push(Answer::Refused(Refusal::ZoneClosed));
         }
-        if let Some(answer) = reported_or_first(&reasons, told) {
+        if let Some(answer) = reported_or_first(&reasons, reported) {
             return answer;
         }
         if is_less {
@@ -53,7 +53,7 @@ impl Zone {
             return Answer::Converted { fence };
         }
         let ticket = Ticket {
-            id: MachineChoices::ticket(told),
+            id: MachineChoices::ticket(reported),
             parts: changed_locks(&grant.parts, &convert.parts),
             life: grant.life,
             session: session_of(command.client),
@@ -70,11 +70,11 @@ impl Zone {
             converts: Some(fence),
         };
         if self.grantable_locks(&ticket, None).is_some() {
-            return Answer::Granted(self.grant(&ticket, now, MachineChoices::fence(told)));
+            return Answer::Granted(self.grant(&ticket, now, MachineChoices::fence(reported)));
         }
         if let Some(answer) = reported_or_first(
-            &self.wait_refusals(&ticket, convert, now, limits, told),
-            told,
+            &self.wait_refusals(&ticket, convert, now, limits, reported),
+            reported,
         ) {
             return answer;
         }
@@ -102,15 +102,15 @@ impl Zone {
         convert: &Convert,
         now: Nanos,
         limits: &Limits,
-        told: Option<&Answer>,
+        reported: Option<&Answer>,
     ) -> Vec<Answer> {
         if convert.wait_ms == 0 {
-            return vec![Answer::Refused(self.held_refusal(ticket, now, told))];
+            return vec![Answer::Refused(self.held_refusal(ticket, now, reported))];
         }
         let mut reasons = self.full_refusals(&ticket.parts, true, limits);
         let by = self.blocking_conversions(ticket);
-        reasons.extend(upgrade_deadlock(&by, told).map(Answer::Refused));
-        reasons.extend(self.deadlock_refusal(ticket, limits, told));
+        reasons.extend(upgrade_deadlock(&by, reported).map(Answer::Refused));
+        reasons.extend(self.deadlock_refusal(ticket, limits, reported));
         reasons
     }
 
@@ -125,9 +125,9 @@ impl Zone {
                 let Some((front, others)) = before.split_first() else {
                     continue;
                 };
-                let kept = others.iter().chain([&new_claim]);
-                let kept: u64 = kept.map(|one| permits(self.mode_held(one, key))).sum();
-                if requested_permits(front, key) + kept > u64::from(capacity) {
+                let held_permits = others.iter().chain([&new_claim]);
+                let held_permits: u64 = held_permits.map(|one| permits(self.mode_held(one, key))).sum();
+                if requested_permits(front, key) + held_permits > u64::from(capacity) {
                     all.push(self.blocker(front, key));
                 }
                 continue;
@@ -147,7 +147,7 @@ impl Zone {
     pub(super) fn permit_deadlock(
         &self,
         ticket: &Ticket,
-        told: Option<&Answer>,
+        reported: Option<&Answer>,
     ) -> Option<Refusal> {
         ticket.converts?;
         let mut by = Vec::new();
@@ -159,14 +159,14 @@ impl Zone {
                 continue;
             };
             let keep = |one: &&Ticket| permits(self.mode_held(one, &part.key));
-            let kept: u64 = behind.iter().map(keep).sum();
+            let held_permits: u64 = behind.iter().map(keep).sum();
             if front.id == ticket.id
-                && requested_permits(ticket, &part.key) + kept > u64::from(capacity)
+                && requested_permits(ticket, &part.key) + held_permits > u64::from(capacity)
             {
                 by.extend(behind.iter().map(|one| self.blocker(one, &part.key)));
             }
         }
-        upgrade_deadlock(&by, told)
+        upgrade_deadlock(&by, reported)
     }
 
     /// Ends the old grant and makes the new one for the rest of its time.
@@ -191,11 +191,11 @@ impl Zone {
     }
 
     /// Ends conversions whose grant has ended.
-    pub(super) fn end_orphaned_conversions(&mut self, now: Nanos, said: &mut Vec<Event>) {
+    pub(super) fn end_orphaned_conversions(&mut self, now: Nanos, emitted: &mut Vec<Event>) {
         let of_nothing =
             |ticket: &&Ticket| ticket.converts.is_some_and(|fence| !self.has_grant(fence));
         for id in ids(self.tickets.iter().filter(of_nothing), |ticket| ticket.id) {
-            self.end_ticket(id, Answer::Refused(Refusal::NotHeld), now, said);
+            self.end_ticket(id, Answer::Refused(Refusal::NotHeld), now, emitted);
         }
     }
 
@@ -227,12 +227,12 @@ impl Zone {
     }
 }
 
-fn upgrade_deadlock(by: &[Blocker], told: Option<&Answer>) -> Option<Refusal> {
+fn upgrade_deadlock(by: &[Blocker], reported: Option<&Answer>) -> Option<Refusal> {
     let each = by.iter().map(|one| Refusal::UpgradeDeadlock {
         by: vec![one.clone()],
     });
     let each: Vec<Answer> = each.map(Answer::Refused).collect();
-    match reported_or_first(&each, told) {
+    match reported_or_first(&each, reported) {
         Some(Answer::Refused(refusal)) => Some(refusal),
         _ => None,
     }
@@ -243,21 +243,21 @@ fn requested_permits(ticket: &Ticket, key: &Key) -> u64 {
 }
 
 /// Whether the held mode covers everything that is requested.
-fn is_covered(held: Mode, asked: Mode) -> bool {
-    match (held, asked) {
-        (Mode::Permits { n: held, .. }, Mode::Permits { n: asked, .. }) => asked <= held,
-        _ => covers(held, asked),
+fn is_covered(held: Mode, requested: Mode) -> bool {
+    match (held, requested) {
+        (Mode::Permits { n: held, .. }, Mode::Permits { n: requested, .. }) => requested <= held,
+        _ => covers(held, requested),
     }
 }
 
 /// Removes locks that keep their mode, which are not waited for. Their capacity may have changed
 /// since the grant.
-fn changed_locks(held: &LockSet, asked: &LockSet) -> LockSet {
+fn changed_locks(held: &LockSet, requested: &LockSet) -> LockSet {
     let same = |part: &&Part| match (held.of(&part.key).map(|held| held.mode), part.mode) {
         (Some(Mode::Permits { n: held, .. }), Mode::Permits { n, .. }) => held == n,
-        (held, asked) => held == Some(asked),
+        (held, requested) => held == Some(requested),
     };
-    let changed = asked.iter().filter(|part| !same(part)).cloned();
+    let changed = requested.iter().filter(|part| !same(part)).cloned();
     LockSet::new(changed.collect()).expect("it asks for more")
 }
 

@@ -28,10 +28,10 @@ impl Zone {
         &self,
         new_claim: &Ticket,
         limits: &Limits,
-        told: Option<&Answer>,
+        reported: Option<&Answer>,
     ) -> Option<Answer> {
         let gave_up = Answer::Refused(Refusal::SearchLimit);
-        if told == Some(&gave_up) && self.search_size(new_claim) > limits.deadlock_visits {
+        if reported == Some(&gave_up) && self.search_size(new_claim) > limits.deadlock_visits {
             return Some(gave_up);
         }
         let mut paths = vec![(new_claim, Vec::new())];
@@ -43,9 +43,9 @@ impl Zone {
                 path.push(blocker);
                 match next {
                     WaitTarget::Own => {
-                        let told = told.filter(|told| self.is_cycle(new_claim, told));
+                        let reported = reported.filter(|reported| self.is_cycle(new_claim, reported));
                         let refusal = Answer::Refused(Refusal::Deadlock { by: path });
-                        return Some(told.cloned().unwrap_or(refusal));
+                        return Some(reported.cloned().unwrap_or(refusal));
                     }
                     WaitTarget::Claim(id) if paths.iter().all(|(known, _)| known.id != id) => {
                         let mut all = self.tickets.iter();
@@ -67,15 +67,15 @@ impl Zone {
             let parts = held.chain(waiting().map(|ticket| &ticket.parts));
             parts.filter(|parts| parts.of(key).is_some()).count()
         };
-        let asked = waiting().flat_map(|ticket| ticket.parts.iter());
+        let requested = waiting().flat_map(|ticket| ticket.parts.iter());
         let each = if self.level < Level::IN_TIME { 1 } else { 2 };
-        asked.map(|part| each * about(&part.key)).sum()
+        requested.map(|part| each * about(&part.key)).sum()
     }
 
     /// Whether each reported claim waits for the next, and the last belongs to the session of the
     /// new claim.
-    fn is_cycle(&self, new_claim: &Ticket, told: &Answer) -> bool {
-        let Answer::Refused(Refusal::Deadlock { by }) = told else {
+    fn is_cycle(&self, new_claim: &Ticket, reported: &Answer) -> bool {
+        let Answer::Refused(Refusal::Deadlock { by }) = reported else {
             return false;
         };
         let mut here = vec![WaitTarget::Claim(new_claim.id)];

@@ -16,30 +16,30 @@ impl Model {
         command: &Command,
         now: Nanos,
         seen: &MachineChoices<'_>,
-        said: &mut Vec<Event>,
+        emitted: &mut Vec<Event>,
     ) -> Answer {
-        let told = seen.answer(command.command_id);
+        let reported = seen.answer(command.command_id);
         if !super::commands::is_within_bounds(command) {
-            return invalid(told);
+            return invalid(reported);
         }
         if let Operation::Configure(configure) = &command.operation {
-            return self.configure(configure, command.validity.until.as_nanos() < now, told);
+            return self.configure(configure, command.validity.until.as_nanos() < now, reported);
         }
         let limits = self.limits;
         let Some(nth) = self.zones.iter().position(|z| z.id == command.zone) else {
-            let what = Table::Zones;
-            return Answer::Refused(Refusal::Quota { what });
+            let table = Table::Zones;
+            return Answer::Refused(Refusal::Quota { what: table });
         };
-        let answer = self.zones[nth].execute_once(command, now, &limits, seen, said);
+        let answer = self.zones[nth].execute_once(command, now, &limits, seen, emitted);
         self.copy_servers_from(nth);
         answer
     }
 }
 
 /// The reported refusal of an invalid command, since its text is not promised.
-pub(super) fn invalid(told: Option<&Answer>) -> Answer {
-    match told {
-        Some(told @ Answer::Refused(Refusal::Invalid { .. })) => told.clone(),
+pub(super) fn invalid(reported: Option<&Answer>) -> Answer {
+    match reported {
+        Some(reported @ Answer::Refused(Refusal::Invalid { .. })) => reported.clone(),
         _ => Answer::Refused(Refusal::Invalid { what: "" }),
     }
 }
@@ -51,7 +51,7 @@ impl Zone {
         now: Nanos,
         limits: &Limits,
         seen: &MachineChoices<'_>,
-        said: &mut Vec<Event>,
+        emitted: &mut Vec<Event>,
     ) -> Answer {
         // A command that is carried out each time needs no session to number it.
         let is_late = command.validity.until.as_nanos() < now;
@@ -59,7 +59,7 @@ impl Zone {
             if is_late {
                 return Answer::Refused(Refusal::Outdated);
             }
-            return self.execute_operation(command, now, limits, seen, said);
+            return self.execute_operation(command, now, limits, seen, emitted);
         }
         if let Some(id) = session_of(command.client)
             && self.session(id).is_none()
@@ -67,7 +67,7 @@ impl Zone {
             return Answer::Refused(self.session_gone_refusal(id));
         }
         // A late copy of a claim keeps neither its grant nor its position.
-        let known = self.remembered_request(command).map(|kept| &kept.what);
+        let known = self.remembered_request(command).map(|remembered| &remembered.what);
         if is_late
             && matches!(
                 known,
@@ -79,15 +79,15 @@ impl Zone {
         }
         if let Some(ticket) = self.retried_ticket(command) {
             self.on_client_request(ticket, command.command_id, now, limits);
-            self.serve(now, limits, seen, said);
+            self.serve(now, limits, seen, emitted);
         }
         self.record_redelivery(command);
-        let told = seen.answer(command.command_id);
+        let reported = seen.answer(command.command_id);
         if let Some(answer) = self.retry_answer(command, now, limits) {
             let quota = matches!(answer, Answer::Refused(Refusal::Quota { .. }));
             let outdated = Answer::Refused(Refusal::Outdated);
-            let told_so = told == Some(&outdated);
-            return if quota && is_late && told_so {
+            let is_reported = reported == Some(&outdated);
+            return if quota && is_late && is_reported {
                 outdated
             } else {
                 answer
@@ -96,7 +96,7 @@ impl Zone {
         if is_late {
             return Answer::Refused(Refusal::Outdated);
         }
-        let answer = self.execute_operation(command, now, limits, seen, said);
+        let answer = self.execute_operation(command, now, limits, seen, emitted);
         self.remember(command, &answer, now);
         answer
     }
@@ -111,12 +111,12 @@ impl Zone {
                     && self
                         .keyed
                         .iter()
-                        .filter(|kept| kept.until.is_some())
+                        .filter(|remembered| remembered.until.is_some())
                         .count()
                         >= limits.answers
                 {
-                    let what = Table::Answers;
-                    return Some(Answer::Refused(Refusal::Quota { what }));
+                    let table = Table::Answers;
+                    return Some(Answer::Refused(Refusal::Quota { what: table }));
                 }
                 Some(self.replay(known?, command, now))
             }
@@ -130,8 +130,8 @@ impl Zone {
                 session.done_through = session.done_through.max(done_through.get());
                 let done = session.done_through;
                 let confirmed =
-                    |kept: &RememberedRequest| matches!(kept.name, RetryName::Seq(n) if n <= done);
-                session.answers.retain(|kept| !confirmed(kept));
+                    |remembered: &RememberedRequest| matches!(remembered.name, RetryName::Seq(n) if n <= done);
+                session.answers.retain(|remembered| !confirmed(remembered));
                 if seq.get() <= done {
                     return Some(Answer::Refused(Refusal::Forgotten));
                 }
@@ -175,21 +175,21 @@ impl Zone {
     }
 
     fn remember(&mut self, command: &Command, answer: &Answer, now: Nanos) {
-        let what = match answer {
+        let outcome = match answer {
             Answer::Granted(grant) => {
                 self.record_immediate_delivery(command, grant.fence);
                 RequestOutcome::Holds(grant.fence)
             }
             Answer::Queued { ticket, .. } => RequestOutcome::Waits(*ticket),
-            said => RequestOutcome::Said(said.clone()),
+            other => RequestOutcome::Said(other.clone()),
         };
-        let until = matches!(what, RequestOutcome::Said(_)).then(|| retention_end(now));
+        let until = matches!(outcome, RequestOutcome::Said(_)).then(|| retention_end(now));
         match command.client {
             RetryIdentity::None => {}
             RetryIdentity::Key(id) => self.keyed.push(RememberedRequest {
                 name: RetryName::Key(id),
                 operation: command.operation.clone(),
-                what,
+                what: outcome,
                 until,
             }),
             RetryIdentity::Session { id, seq, .. } => {
@@ -200,7 +200,7 @@ impl Zone {
                     session.answers.push(RememberedRequest {
                         name: RetryName::Seq(seq.get()),
                         operation: command.operation.clone(),
-                        what,
+                        what: outcome,
                         until: None,
                     });
                 }
@@ -209,8 +209,8 @@ impl Zone {
     }
 }
 
-fn find(kept: &[RememberedRequest], name: RetryName) -> Option<&RememberedRequest> {
-    kept.iter().find(|kept| kept.name == name)
+fn find(remembered: &[RememberedRequest], name: RetryName) -> Option<&RememberedRequest> {
+    remembered.iter().find(|remembered| remembered.name == name)
 }
 
 /// Renewals, keep-alives and confirms are carried out each time (rule 15).

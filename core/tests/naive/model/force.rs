@@ -13,8 +13,8 @@ impl Zone {
         force: &Force,
         now: Nanos,
         limits: &Limits,
-        told: Option<&Answer>,
-        said: &mut Vec<Event>,
+        reported: Option<&Answer>,
+        emitted: &mut Vec<Event>,
     ) -> Answer {
         let fence = force.fence;
         let mut all = self.grants.iter();
@@ -22,22 +22,22 @@ impl Zone {
         let Some(grant) = found.cloned() else {
             let here = self.blockers(now).into_iter();
             let by = here.filter(|(key, _)| *key == force.key);
-            let told = match told {
+            let reported = match reported {
                 Some(Answer::Refused(Refusal::FenceChanged { by })) => by.as_slice(),
                 _ => &[],
             };
-            let by = reported_or_all(by.map(|(_, one)| one).collect(), told);
+            let by = reported_or_all(by.map(|(_, one)| one).collect(), reported);
             return Answer::Refused(Refusal::FenceChanged { by });
         };
         if let Some(after_ms) = force.after_ms {
-            return self.revoke(&grant, force, after_ms, now, limits, said);
+            return self.revoke(&grant, force, after_ms, now, limits, emitted);
         }
         let remaining_ms = self.end_of(&grant).map(|until| (until - now) / MS);
         if let Some(refusal) = self.record_taken(&grant, limits) {
             return Answer::Refused(refusal);
         }
         let lost = self.lose_grant(fence, now, Loss::Forced(force.cause.clone()));
-        said.push(lost);
+        emitted.push(lost);
         Answer::Forced {
             fence,
             holder: grant.holder,

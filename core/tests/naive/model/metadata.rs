@@ -31,7 +31,7 @@ impl Zone {
         &mut self,
         write: &Write,
         limits: &Limits,
-        told: Option<&Answer>,
+        reported: Option<&Answer>,
     ) -> Answer {
         let key = &write.key;
         let before = self.metadata(key).unwrap_or(BLANK);
@@ -45,14 +45,14 @@ impl Zone {
         }
         let after = apply_write(before, write);
         if !self.has_quota_for(key, &after, limits) {
-            let what = Table::Cards;
-            reasons.push(Answer::Refused(Refusal::Quota { what }));
+            let table = Table::Cards;
+            reasons.push(Answer::Refused(Refusal::Quota { what: table }));
         }
-        if let Some(answer) = reported_or_first(&reasons, told) {
+        if let Some(answer) = reported_or_first(&reasons, reported) {
             return answer;
         }
         let version = if has_metadata(&after) {
-            MachineChoices::version(told)
+            MachineChoices::version(reported)
         } else {
             BLANK.version
         };
@@ -60,24 +60,24 @@ impl Zone {
         Answer::Written { version }
     }
 
-    pub(super) fn has_quota_for(&self, key: &Key, card: &MetadataView, limits: &Limits) -> bool {
+    pub(super) fn has_quota_for(&self, key: &Key, metadata: &MetadataView, limits: &Limits) -> bool {
         let others = self.cards.iter().filter(|(of, _)| of != key);
-        let others: usize = others.map(|(of, card)| metadata_bytes(of, card)).sum();
-        others + metadata_bytes(key, card) <= limits.cards
+        let others: usize = others.map(|(of, metadata)| metadata_bytes(of, metadata)).sum();
+        others + metadata_bytes(key, metadata) <= limits.cards
     }
 
     /// Replaces what is written on a lock.
-    pub(super) fn set_metadata(&mut self, key: &Key, card: MetadataView) {
+    pub(super) fn set_metadata(&mut self, key: &Key, metadata: MetadataView) {
         self.cards.retain(|(of, _)| of != key);
-        if card != BLANK {
-            self.cards.push((key.clone(), card));
+        if metadata != BLANK {
+            self.cards.push((key.clone(), metadata));
         }
     }
 
     pub(super) fn metadata(&self, key: &Key) -> Option<MetadataView> {
         let mut all = self.cards.iter();
         let found = all.find(|(of, _)| of == key);
-        found.map(|(_, card)| card.clone())
+        found.map(|(_, view)| view.clone())
     }
 
     /// The refusal by the taints of a lock, if they keep this claim out.
@@ -114,14 +114,14 @@ fn apply_write(before: MetadataView, write: &Write) -> MetadataView {
 }
 
 /// Whether anything is written. A gate alone does not count.
-fn has_metadata(card: &MetadataView) -> bool {
-    !(card.value.is_empty() && card.labels.is_empty() && card.taints.is_empty())
+fn has_metadata(metadata: &MetadataView) -> bool {
+    !(metadata.value.is_empty() && metadata.labels.is_empty() && metadata.taints.is_empty())
 }
 
-fn metadata_bytes(key: &Key, card: &MetadataView) -> usize {
-    if !has_metadata(card) && card.gate == BLANK.gate {
+fn metadata_bytes(key: &Key, metadata: &MetadataView) -> usize {
+    if !has_metadata(metadata) && metadata.gate == BLANK.gate {
         return 0;
     }
-    let tags = card.labels.as_bytes().len() + card.taints.as_bytes().len();
-    METADATA_OVERHEAD_BYTES + key.as_bytes().len() + card.value.len() + tags
+    let tags = metadata.labels.as_bytes().len() + metadata.taints.as_bytes().len();
+    METADATA_OVERHEAD_BYTES + key.as_bytes().len() + metadata.value.len() + tags
 }

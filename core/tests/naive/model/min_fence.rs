@@ -16,7 +16,7 @@ impl Zone {
         key: &Key,
         fence: Option<Fence>,
         limits: &Limits,
-        told: Option<&Answer>,
+        reported: Option<&Answer>,
     ) -> Answer {
         let before = self.metadata(key).unwrap_or(BLANK);
         let mut reasons = Vec::new();
@@ -30,10 +30,10 @@ impl Zone {
         let gate = fence.unwrap_or(BLANK.gate);
         let after = MetadataView { gate, ..before };
         if !self.has_quota_for(key, &after, limits) {
-            let what = Table::Cards;
-            reasons.push(Answer::Refused(Refusal::Quota { what }));
+            let table = Table::Cards;
+            reasons.push(Answer::Refused(Refusal::Quota { what: table }));
         }
-        if let Some(answer) = reported_or_first(&reasons, told) {
+        if let Some(answer) = reported_or_first(&reasons, reported) {
             return answer;
         }
         self.set_metadata(key, after);

@@ -17,33 +17,33 @@ impl Zone {
         after_ms: u64,
         now: Nanos,
         limits: &Limits,
-        said: &mut Vec<Event>,
+        emitted: &mut Vec<Event>,
     ) -> Answer {
         let fence = grant.fence;
         // The holder of a static lock sends no renewals, so it would not learn of the revocation,
         // even if the lock has an end.
-        let believed = self
+        let valid_until = self
             .end_of(grant)
             .filter(|_| grant.life != Lifetime::Static);
-        let Some(believed) = believed else {
+        let Some(valid_until) = valid_until else {
             return Answer::Refused(Refusal::NotLeased);
         };
         if let Some(refusal) = self.record_taken(grant, limits) {
             return Answer::Refused(refusal);
         }
-        let end = believed.max(now + after_ms * MS);
+        let end = valid_until.max(now + after_ms * MS);
         // A repeated revocation never extends the time.
         let end = grant.revoked.map_or(end, |before| before.min(end));
         let mut all = self.grants.iter_mut();
-        let wanted = all.find(|one| one.fence == fence).expect("it stands");
-        wanted.revoked = Some(end);
+        let revoked = all.find(|one| one.fence == fence).expect("it stands");
+        revoked.revoked = Some(end);
         // A lease without renewals ends as before. A grant that lives with a session gets an end of
         // its own.
-        if wanted.session.is_some() {
-            wanted.until = Some(end.max(self.floor));
+        if revoked.session.is_some() {
+            revoked.until = Some(end.max(self.floor));
         }
         let remaining_ms = end.saturating_sub(now) / MS;
-        said.push(Event::Revoked {
+        emitted.push(Event::Revoked {
             zone: self.id,
             keys: grant.parts.iter().map(|part| part.key.clone()).collect(),
             fence,
@@ -55,7 +55,7 @@ impl Zone {
             .iter()
             .filter(|ticket| ticket.converts == Some(fence));
         for id in ids(converts, |ticket| ticket.id) {
-            self.end_ticket(id, Answer::Refused(Refusal::Revoked), now, said);
+            self.end_ticket(id, Answer::Refused(Refusal::Revoked), now, emitted);
         }
         Answer::Forced {
             fence,
@@ -74,8 +74,8 @@ impl Zone {
             return None;
         }
         if session.taken.len() >= limits.taken {
-            let what = Table::Taken;
-            return Some(Refusal::Quota { what });
+            let table = Table::Taken;
+            return Some(Refusal::Quota { what: table });
         }
         session.taken.push(grant.fence);
         None

@@ -16,8 +16,8 @@ impl Zone {
         to: TicketId,
         now: Nanos,
         seen: &MachineChoices<'_>,
-        told: Option<&Answer>,
-        said: &mut Vec<Event>,
+        reported: Option<&Answer>,
+        emitted: &mut Vec<Event>,
     ) -> Answer {
         let Some(grant) = grant else {
             return Answer::Refused(Refusal::NotHeld);
@@ -39,10 +39,10 @@ impl Zone {
         let heir = self.transfer_target(&grant, to).cloned();
         let gets = match &heir {
             None => Err(vec![Answer::Refused(Refusal::NoSuchTicket)]),
-            Some(heir) => self.transferable_locks(heir, &grant, now, seen, told),
+            Some(heir) => self.transferable_locks(heir, &grant, now, seen, reported),
         };
         reasons.extend(gets.clone().err().into_iter().flatten());
-        if let Some(answer) = reported_or_first(&reasons, told) {
+        if let Some(answer) = reported_or_first(&reasons, reported) {
             return answer;
         }
         let (heir, parts) = heir.zip(gets.ok()).expect("else there is a reason");
@@ -50,11 +50,11 @@ impl Zone {
         self.remove_grant(fence, now);
         if self.needs_offer(&heir) {
             self.offer(to, parts, now);
-            said.push(Event::Offered { ticket: to });
+            emitted.push(Event::Offered { ticket: to });
         } else {
             let heir = self.as_served(heir, parts);
             let next = self.grant(&heir, now, MachineChoices::fence(seen.end_of(to)));
-            self.end_ticket(to, Answer::Granted(next), now, said);
+            self.end_ticket(to, Answer::Granted(next), now, emitted);
         }
         Answer::Transferred { fence, to }
     }
@@ -76,12 +76,12 @@ impl Zone {
         grant: &Grant,
         now: Nanos,
         seen: &MachineChoices<'_>,
-        told: Option<&Answer>,
+        reported: Option<&Answer>,
     ) -> Result<LockSet, Vec<Answer>> {
         let ends = Some(grant.fence);
         // If a lock has fewer permits than are held, the chosen claim may get as many as the holder
         // had.
-        let is_done = matches!(told, Some(Answer::Transferred { .. }));
+        let is_done = matches!(reported, Some(Answer::Transferred { .. }));
         let had = |part: &Part| grant.parts.of(&part.key).map_or(0, |had| permits(had.mode));
         let takes_over = |part: &Part| is_done && (1..=had(part)).contains(&permits(part.mode));
         // If its session already holds a lock as re-entrant, it would enter that, or be refused. It
@@ -90,18 +90,18 @@ impl Zone {
             let others = one.fence != grant.fence && one.entered > 0;
             others && heir.reentrant && one.session == heir.session
         });
-        let is_given = |part: &Part| grant.parts.of(&part.key).is_some();
+        let is_transferred = |part: &Part| grant.parts.of(&part.key).is_some();
         let is_free = |part: &Part| {
             if own.iter().any(|(key, _)| *key == part.key) {
                 return false;
             }
             let next =
-                is_given(part) || (heir.any.is_none() && self.is_first_in_queue(heir, &part.key));
+                is_transferred(part) || (heir.any.is_none() && self.is_first_in_queue(heir, &part.key));
             next && (self.is_compatible(part, ends) || takes_over(part))
         };
         heir.choose(is_free, seen.locks_of(heir.id)).ok_or_else(|| {
             vec![Answer::Refused(
-                self.held_refusal_except(heir, ends, is_free, now, told),
+                self.held_refusal_except(heir, ends, is_free, now, reported),
             )]
         })
     }

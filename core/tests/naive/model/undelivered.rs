@@ -108,15 +108,15 @@ impl Zone {
 
     /// The remembered result of this request.
     pub(super) fn remembered_request(&self, command: &Command) -> Option<&RememberedRequest> {
-        let (kept, name) = match command.client {
+        let (remembered, name) = match command.client {
             RetryIdentity::None => return None,
             RetryIdentity::Key(id) => (&self.keyed, RetryName::Key(id)),
             RetryIdentity::Session { id, seq, .. } => {
                 (&self.session(id)?.answers, RetryName::Seq(seq.get()))
             }
         };
-        let known = kept.iter().find(|kept| kept.name == name);
-        known.filter(|kept| dedup::is_retry_of(&kept.operation, &command.operation))
+        let known = remembered.iter().find(|remembered| remembered.name == name);
+        known.filter(|remembered| dedup::is_retry_of(&remembered.operation, &command.operation))
     }
 
     /// The waiting claim that this request retries.
@@ -131,7 +131,7 @@ impl Zone {
     /// as long as requested.
     pub(super) fn record_redelivery(&mut self, command: &Command) {
         let Some(RequestOutcome::Holds(fence)) =
-            self.remembered_request(command).map(|kept| &kept.what)
+            self.remembered_request(command).map(|remembered| &remembered.what)
         else {
             return;
         };

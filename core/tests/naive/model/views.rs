@@ -57,7 +57,7 @@ impl Zone {
         let grants = self.grants.iter().filter_map(|grant| grant.until);
         let tickets = self.tickets.iter().map(|ticket| ticket.until);
         let sessions = self.sessions.iter().map(|session| session.until);
-        let answers = self.keyed.iter().filter_map(|kept| kept.until);
+        let answers = self.keyed.iter().filter_map(|remembered| remembered.until);
         let delays = self.lost.iter().map(|lost| lost.until);
         grants
             .chain(tickets)
@@ -86,14 +86,14 @@ impl Zone {
     }
 
     fn holder_view(&self, grant: &Grant, key: &Key, now: Nanos) -> HolderView {
-        let told = self.grant_answer(grant, now, false);
+        let granted = self.grant_answer(grant, now, false);
         HolderView {
             holder: grant.holder.clone(),
-            mode: told.parts.of(key).expect("it is one of its keys").mode,
+            mode: granted.parts.of(key).expect("it is one of its keys").mode,
             fence: grant.fence,
             session: grant.session,
             held_ms: (now - grant.since) / MS,
-            remaining_ms: told.remaining_ms,
+            remaining_ms: granted.remaining_ms,
             revoked_ms: grant.left_ms(now),
             entered: grant.entered,
             others: other_keys(&grant.parts, key),

@@ -19,13 +19,13 @@ impl Zone {
         now: Nanos,
         limits: &Limits,
         seen: &MachineChoices<'_>,
-        said: &mut Vec<Event>,
+        emitted: &mut Vec<Event>,
     ) {
         self.late = false;
-        self.refuse_deadlocked((now, limits), seen, said);
-        self.end_orphaned_conversions(now, said);
-        while self.serve_one(true, now, limits, seen, said)
-            || self.serve_one(false, now, limits, seen, said)
+        self.refuse_deadlocked((now, limits), seen, emitted);
+        self.end_orphaned_conversions(now, emitted);
+        while self.serve_one(true, now, limits, seen, emitted)
+            || self.serve_one(false, now, limits, seen, emitted)
         {}
     }
 
@@ -37,25 +37,25 @@ impl Zone {
         now: Nanos,
         limits: &Limits,
         seen: &MachineChoices<'_>,
-        said: &mut Vec<Event>,
+        emitted: &mut Vec<Event>,
     ) -> bool {
         let waiting = self.tickets.iter();
         let waiting = waiting.filter(|ticket| !ticket.offered && !ticket.callers.are_away);
         let waiting: Vec<Ticket> = waiting.cloned().collect();
         for ticket in waiting {
             let id = ticket.id;
-            let told = seen.end_of(id);
+            let reported = seen.end_of(id);
             let in_vain = self.over_capacity_refusal(&ticket, seen.end_so_far(id));
-            let in_vain = in_vain.or_else(|| self.permit_deadlock(&ticket, told));
+            let in_vain = in_vain.or_else(|| self.permit_deadlock(&ticket, reported));
             let answer = if let Some(refusal) = in_vain {
-                self.unservable_refusal(Some(refusal), told)
+                self.unservable_refusal(Some(refusal), reported)
             } else if ticket.reentrant
                 && self.is_first_in_all_queues(&ticket)
-                && let Some(answer) = self.reenter(&ticket, now, limits, told)
+                && let Some(answer) = self.reenter(&ticket, now, limits, reported)
             {
                 // A re-entrant claim may be overtaken by another claim of its session, which it
                 // then does not match. Its refusal may come with the next entry.
-                if told.is_none() && matches!(answer, Answer::Refused(Refusal::NotCovered { .. })) {
+                if reported.is_none() && matches!(answer, Answer::Refused(Refusal::NotCovered { .. })) {
                     self.late = true;
                     continue;
                 }
@@ -68,24 +68,24 @@ impl Zone {
                     continue;
                 }
                 if self.access == Access::Frozen {
-                    let answer = self.unservable_refusal(None, told);
-                    self.end_ticket(id, answer, now, said);
+                    let answer = self.unservable_refusal(None, reported);
+                    self.end_ticket(id, answer, now, emitted);
                     return true;
                 }
                 if self.needs_offer(&ticket) {
-                    if !self.keep_turn_if_present(&ticket, (now, limits), seen, said) {
+                    if !self.keep_turn_if_present(&ticket, (now, limits), seen, emitted) {
                         return true;
                     }
                     self.offer(id, parts, now);
-                    said.push(Event::Offered { ticket: id });
+                    emitted.push(Event::Offered { ticket: id });
                     return true;
                 }
                 let served = self.as_served(ticket, parts);
-                Answer::Granted(self.grant(&served, now, MachineChoices::fence(told)))
+                Answer::Granted(self.grant(&served, now, MachineChoices::fence(reported)))
             } else {
                 continue;
             };
-            self.end_ticket(id, answer, now, said);
+            self.end_ticket(id, answer, now, emitted);
             return true;
         }
         false
@@ -93,16 +93,16 @@ impl Zone {
 
     /// The refusal of a claim that is next and gets nothing: it could never be served, or the zone
     /// is frozen.
-    fn unservable_refusal(&self, in_vain: Option<Refusal>, told: Option<&Answer>) -> Answer {
+    fn unservable_refusal(&self, in_vain: Option<Refusal>, reported: Option<&Answer>) -> Answer {
         let frozen = (self.access == Access::Frozen).then_some(Refusal::ZoneClosed);
         let reasons = in_vain.into_iter().chain(frozen).map(Answer::Refused);
-        reported_or_first(&reasons.collect::<Vec<_>>(), told).expect("a reason")
+        reported_or_first(&reasons.collect::<Vec<_>>(), reported).expect("a reason")
     }
 
     /// The refusal of a claim for more permits than the lock has. As the first in the queue of that
     /// lock it would block the queue for ever. It may be refused earlier, when it is the first in
     /// another queue.
-    fn over_capacity_refusal(&self, ticket: &Ticket, told: Option<&Answer>) -> Option<Refusal> {
+    fn over_capacity_refusal(&self, ticket: &Ticket, reported: Option<&Answer>) -> Option<Refusal> {
         let in_front = |key: &Key| self.is_first_in_queue(ticket, key);
         let may = ticket.parts.iter().any(|part| in_front(&part.key));
         ticket.parts.iter().find_map(|part| {
@@ -110,8 +110,8 @@ impl Zone {
                 return None;
             };
             let refusal = Refusal::HasCapacity { capacity };
-            let is_told = told == Some(&Answer::Refused(refusal.clone()));
-            let is_due = in_front(&part.key) || (may && is_told);
+            let is_reported = reported == Some(&Answer::Refused(refusal.clone()));
+            let is_due = in_front(&part.key) || (may && is_reported);
             let too_many = matches!(part.mode, Mode::Permits { n, .. } if n > capacity);
             (too_many && is_due).then_some(refusal)
         })
@@ -194,7 +194,7 @@ impl Ticket {
             (false, None) => 2,
         };
         let earlier = u64::from(self.priority) * nanos(PRIORITY_STEP);
-        let came = i128::from(self.since) - i128::from(earlier);
-        (kind, came, self.id)
+        let arrival = i128::from(self.since) - i128::from(earlier);
+        (kind, arrival, self.id)
     }
 }

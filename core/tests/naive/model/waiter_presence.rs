@@ -128,7 +128,7 @@ impl Zone {
     }
 
     /// Ends offers that no server has answered.
-    pub(super) fn expire_offers(&mut self, now: Nanos, limits: &Limits, said: &mut Vec<Event>) {
+    pub(super) fn expire_offers(&mut self, now: Nanos, limits: &Limits, emitted: &mut Vec<Event>) {
         if self.level < Level::IN_TIME {
             return;
         }
@@ -136,24 +136,24 @@ impl Zone {
         let over: Vec<Ticket> = self.tickets.iter().filter(is_over).cloned().collect();
         for ticket in over {
             for server in &mut self.servers {
-                let asked = |command_id: &CommandId| {
+                let is_from_server = |command_id: &CommandId| {
                     (command_id.node, command_id.boot) == (server.node, server.boot)
                 };
-                if ticket.callers.servers.iter().any(asked) {
+                if ticket.callers.servers.iter().any(is_from_server) {
                     server.silent = Some(now);
                 }
             }
             let session = ticket.session.map(|id| self.session(id));
             let lives = session.is_none_or(|one| one.is_some_and(|one| one.until > now));
             if ticket.waits_until > now && lives {
-                self.pass_over(ticket.id, now, limits, said);
+                self.pass_over(ticket.id, now, limits, emitted);
             }
         }
     }
 
     /// Lets others go ahead of a claim. If no server has its client, the claim stays for a while if
     /// the client can retry. A session keeps its position without a client.
-    fn pass_over(&mut self, id: TicketId, now: Nanos, limits: &Limits, said: &mut Vec<Event>) {
+    fn pass_over(&mut self, id: TicketId, now: Nanos, limits: &Limits, emitted: &mut Vec<Event>) {
         let has_none = !self.has_client(id);
         let mut all = self.tickets.iter();
         if has_none && all.any(|one| one.id == id && one.session.is_some()) {
@@ -162,7 +162,7 @@ impl Zone {
         let mut all = self.tickets.iter_mut();
         let ticket = all.find(|one| one.id == id).expect("it waits");
         if has_none && !ticket.callers.keyed {
-            return self.end_ticket(id, Answer::Refused(Refusal::Cancelled), now, said);
+            return self.end_ticket(id, Answer::Refused(Refusal::Cancelled), now, emitted);
         }
         ticket.offered = false;
         ticket.callers.are_away = true;
@@ -170,7 +170,7 @@ impl Zone {
         if has_none {
             ticket.until = ticket.until.min(now + nanos(POSITION_RETENTION));
         }
-        said.push(Event::PassedOver { ticket: id });
+        emitted.push(Event::PassedOver { ticket: id });
     }
 
     /// Whether a server may still have the client, or the client asks again by itself. A restarted
@@ -201,7 +201,7 @@ impl Zone {
         ticket: &Ticket,
         (now, limits): (Nanos, &Limits),
         seen: &MachineChoices<'_>,
-        said: &mut Vec<Event>,
+        emitted: &mut Vec<Event>,
     ) -> bool {
         if self.level < Level::IN_TIME {
             return true;
@@ -223,7 +223,7 @@ impl Zone {
             ticket.callers.returns || self.present_servers(&ticket.callers).iter().any(answers)
         };
         if !is_there {
-            self.pass_over(ticket.id, now, limits, said);
+            self.pass_over(ticket.id, now, limits, emitted);
         }
         is_there
     }
@@ -299,7 +299,7 @@ impl Zone {
         &mut self,
         (now, limits): (Nanos, &Limits),
         seen: &MachineChoices<'_>,
-        said: &mut Vec<Event>,
+        emitted: &mut Vec<Event>,
     ) {
         while let Some(at) = self.tickets.iter().position(|one| one.callers.closes_cycle) {
             let ticket = self.tickets.remove(at);
@@ -308,7 +308,7 @@ impl Zone {
                 self.deadlock_refusal(&ticket, limits, seen.end_of(ticket.id)),
             );
             self.tickets.push(ticket);
-            self.end_ticket(id, refusal.expect("it closes one"), now, said);
+            self.end_ticket(id, refusal.expect("it closes one"), now, emitted);
         }
     }
 
@@ -339,7 +339,7 @@ impl Zone {
         returns: bool,
         (now, limits): (Nanos, &Limits),
         seen: &MachineChoices<'_>,
-        said: &mut Vec<Event>,
+        emitted: &mut Vec<Event>,
     ) {
         let mut all = self.tickets.iter_mut();
         let ticket = all.find(|one| one.id == id).expect("it waits");
@@ -354,7 +354,7 @@ impl Zone {
         } else if !self.has_client(id) && !stays {
             match is_converted {
                 true => self.shorten_offer(id, now),
-                false => self.pass_over(id, now, limits, said),
+                false => self.pass_over(id, now, limits, emitted),
             }
         }
         // Its wait may have ended during the offer.
@@ -362,7 +362,7 @@ impl Zone {
         let over = all.find(|one| one.id == id && !one.offered && one.until <= now);
         if let Some(ticket) = over.cloned() {
             let answer = Answer::Refused(self.timeout_refusal(&ticket, now, seen));
-            self.end_ticket(id, answer, now, said);
+            self.end_ticket(id, answer, now, emitted);
         }
     }
 
@@ -375,8 +375,8 @@ impl Zone {
     }
 
     /// The answer to a server's report. Only the server gets it.
-    pub(super) fn answer_report(&self, id: TicketId, told: Option<&Answer>) -> Answer {
-        match told {
+    pub(super) fn answer_report(&self, id: TicketId, reported: Option<&Answer>) -> Answer {
+        match reported {
             _ if self.tickets.iter().all(|one| one.id != id) => Answer::Cancelled { ticket: id },
             Some(Answer::Queued { position, .. }) => Answer::Queued {
                 ticket: id,

@@ -42,13 +42,13 @@ fn deadlock_steps() -> impl Strategy<Value = Vec<Step>> {
             } else {
                 claim(sender.clone(), both(shares), priority)
             };
-            let asks = [
+            let specs = [
                 claim(one(), vec![(first, SHARED)], NONE),
                 claim(sender, both((SHARED, SHARED)), NONE),
                 claim(one(), vec![(second, EXCLUSIVE)], NONE),
                 last,
             ];
-            asks.into_iter().map(|ask| batch(vec![ask])).collect()
+            specs.into_iter().map(|spec| batch(vec![spec])).collect()
         },
     )
 }
@@ -65,7 +65,7 @@ fn queued_reentry_steps() -> impl Strategy<Value = Vec<Step>> {
             }),
             other => other,
         };
-        let asks = [
+        let specs = [
             open(0, true),
             claim(session(1), vec![(0, EXCLUSIVE)], NONE),
             mine(first),
@@ -77,7 +77,7 @@ fn queued_reentry_steps() -> impl Strategy<Value = Vec<Step>> {
                 all: true,
             },
         ];
-        asks.into_iter().map(|ask| batch(vec![ask])).collect()
+        specs.into_iter().map(|spec| batch(vec![spec])).collect()
     })
 }
 
@@ -97,8 +97,8 @@ fn shrinking_capacity_steps() -> impl Strategy<Value = Vec<Step>> {
         key: 0,
         capacity: 2,
     };
-    let asks = [one(), one(), one(), more(0), more(1), fewer];
-    let steps: Vec<Step> = asks.into_iter().map(|ask| batch(vec![ask])).collect();
+    let specs = [one(), one(), one(), more(0), more(1), fewer];
+    let steps: Vec<Step> = specs.into_iter().map(|spec| batch(vec![spec])).collect();
     Just(steps)
 }
 
@@ -109,13 +109,13 @@ const LONG: u8 = 7;
 /// No priority, no lock delay, and all of the locks.
 const NONE: u8 = 11;
 
-fn batch(asks: Vec<RequestSpec>) -> Step {
+fn batch(requests: Vec<RequestSpec>) -> Step {
     let gap = TimeGap::Millis(0);
-    let asks = asks
+    let requests = requests
         .into_iter()
-        .map(|ask| TimedRequest { ask, until: None });
-    let asks = asks.collect();
-    Step::Batch { gap, asks }
+        .map(|spec| TimedRequest { ask: spec, until: None });
+    let requests = requests.collect();
+    Step::Batch { gap, asks: requests }
 }
 
 const fn open(name: u8, threads: bool) -> RequestSpec {

@@ -22,9 +22,9 @@ pub(crate) struct WriteSpec {
 pub(super) fn write_spec(mood: Contention) -> impl Strategy<Value = WriteSpec> {
     // Taints are often removed again, since little else happens while they keep claims out.
     let taints = prop_oneof![8 => Just(None), 4 => Just(Some(0)), 1 => (1u8..5).prop_map(Some)];
-    let what = (option::of(0u8..5), option::of(0u8..4), taints);
+    let content = (option::of(0u8..5), option::of(0u8..4), taints);
     let on = (0u8..ZONES, 0u8..8, option::of(0u8..8), 0u8..12);
-    (sender(mood), on, what).prop_map(
+    (sender(mood), on, content).prop_map(
         |(sender, (zone, key, grant, seen), (value, labels, taints))| WriteSpec {
             sender,
             zone,

@@ -87,10 +87,10 @@ impl Clients {
                     self.grants.retain(|known| known.fence != grant.fence);
                     self.grants.push(grant.clone());
                 }
-                (Answer::Queued { ticket, .. }, Some(asked))
+                (Answer::Queued { ticket, .. }, Some(request))
                     if self.waiting.iter().all(|(known, _)| known != ticket) =>
                 {
-                    self.waiting.push((*ticket, asked.clone()));
+                    self.waiting.push((*ticket, request.clone()));
                 }
                 (Answer::SessionOpened { session, .. }, _) => self.sessions.push((*session, 0)),
                 _ => {}
@@ -107,12 +107,12 @@ impl Clients {
 
     /// The commands of an entry. The first one changes nothing: its answer separates the events that time
     /// causes from those of the commands.
-    pub(super) fn commands(&mut self, asks: &[RequestSpec], machine: &Machine) -> Vec<Command> {
+    pub(super) fn commands(&mut self, requests: &[RequestSpec], machine: &Machine) -> Vec<Command> {
         let ticket = TicketId::new(1);
         let mark = command(ZONE, RetryIdentity::None, Operation::Cancel { ticket });
-        let mut all = Vec::from_iter((!asks.is_empty()).then_some(mark));
-        for ask in asks {
-            all.extend(self.command(ask.verb, &mut Dice::from_request(ask), machine));
+        let mut all = Vec::from_iter((!requests.is_empty()).then_some(mark));
+        for spec in requests {
+            all.extend(self.command(spec.verb, &mut Dice::from_request(spec), machine));
         }
         for command in &mut all {
             self.sent += 1;

@@ -64,9 +64,9 @@ impl Items {
 
     /// The position of the item that a channel's worker has, or gets next.
     fn first_in_channel(&self, channel: &Key) -> Option<usize> {
-        self.all.iter().position(|Item { shown, .. }| {
-            let is_aside = matches!(shown.state, ItemState::Delayed | ItemState::Failed);
-            shown.channel == *channel && !is_aside
+        self.all.iter().position(|Item { shown: view, .. }| {
+            let is_aside = matches!(view.state, ItemState::Delayed | ItemState::Failed);
+            view.channel == *channel && !is_aside
         })
     }
 
@@ -118,10 +118,10 @@ impl Items {
 
     /// The position of the last item of a channel. Delayed items come after all others.
     fn last_in_channel(&self, channel: &Key) -> Option<usize> {
-        let shown = |at: &usize| &self.all[*at].shown;
-        let own = (0..self.all.len()).filter(|at| shown(at).channel == *channel);
-        let open = own.filter(|at| shown(at).state != ItemState::Failed);
-        open.max_by_key(|at| (shown(at).state == ItemState::Delayed).then_some(shown(at).id))
+        let view_at = |at: &usize| &self.all[*at].shown;
+        let own = (0..self.all.len()).filter(|at| view_at(at).channel == *channel);
+        let open = own.filter(|at| view_at(at).state != ItemState::Failed);
+        open.max_by_key(|at| (view_at(at).state == ItemState::Delayed).then_some(view_at(at).id))
     }
 
     /// `id` is the number that a new item gets.
@@ -143,8 +143,8 @@ impl Items {
         }
         let queues = self.all.iter().map(|item| item.shown.channel.queue());
         if queues.filter(|it| *it == new.shown.channel.queue()).count() == self.most {
-            let what = Table::QueueItems;
-            return Err(Refusal::Quota { what });
+            let table = Table::QueueItems;
+            return Err(Refusal::Quota { what: table });
         }
         if let Some(taken) = last {
             self.all[taken].has_successor = true;
@@ -169,7 +169,7 @@ impl Items {
             panic!("the operation is a push");
         };
         let until = (delay_ms > 0).then_some(self.now + delay_ms * MS);
-        let shown = ItemView {
+        let view = ItemView {
             id,
             channel,
             data,
@@ -184,7 +184,7 @@ impl Items {
             last_failure: None,
         };
         let item = Item {
-            shown,
+            shown: view,
             pushed: self.now,
             turn: self.turns,
             until,

@@ -167,13 +167,13 @@ impl Ledger {
     fn apply_item_command(
         &mut self,
         to: &Operation,
-        told: &Answer,
+        reported: &Answer,
     ) -> Option<Result<Answer, Refusal>> {
         let is_held = |fence: &Fence| {
             let mut all = self.held.iter();
             all.any(|held| held.fence == *fence && held.free_from.is_none())
         };
-        Some(match (to, told) {
+        Some(match (to, reported) {
             (Operation::Push { .. }, Answer::Pushed { item, .. }) => self.items.push(to, *item),
             (Operation::Push { .. }, _) => self.items.push(to, ItemId::default()),
             (Operation::Complete { fence, .. } | Operation::FailAttempt { fence, .. }, _)

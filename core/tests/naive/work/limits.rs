@@ -53,9 +53,9 @@ struct Rule {
 
 impl Rule {
     fn applies_to(&self, pairs: &Pairs) -> bool {
-        self.group.iter().all(|(name, wanted)| {
+        self.group.iter().all(|(name, required)| {
             let mut named = pairs.iter().filter(|(other, _)| other == name);
-            named.any(|(_, value)| wanted.as_ref().is_none_or(|wanted| wanted == value))
+            named.any(|(_, value)| required.as_ref().is_none_or(|required| required == value))
         })
     }
 }

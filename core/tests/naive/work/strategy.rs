@@ -94,7 +94,7 @@ const EIGHT_DAYS_MS: u64 = 8 * 24 * 3_600_000;
 pub(super) fn steps(count: core::ops::Range<usize>) -> impl Strategy<Value = Vec<Step>> {
     let verbs = WEIGHTS.map(|(weight, verb)| core::iter::repeat_n(verb, weight));
     let verb = proptest::sample::select(verbs.into_iter().flatten().collect::<Vec<_>>());
-    let ask =
+    let spec =
         (verb, any::<u64>().no_shrink()).prop_map(|(verb, choice)| RequestSpec { verb, choice });
     // Steps of 100 ms let ends coincide.
     let gap_ms = prop_oneof![
@@ -105,11 +105,11 @@ pub(super) fn steps(count: core::ops::Range<usize>) -> impl Strategy<Value = Vec
         3 => Just(EIGHT_DAYS_MS),
     ];
     let flags = (proptest::bool::weighted(0.08), any::<bool>());
-    let step = (flags, gap_ms, vec(ask, 1..4));
-    let step = step.prop_map(|((begins_snapshot, settles), gap_ms, asks)| Step {
+    let step = (flags, gap_ms, vec(spec, 1..4));
+    let step = step.prop_map(|((begins_snapshot, settles), gap_ms, requests)| Step {
         begins_snapshot,
         gap_ms,
-        asks,
+        asks: requests,
         settles,
     });
     vec(step, count)
@@ -119,8 +119,8 @@ pub(super) fn steps(count: core::ops::Range<usize>) -> impl Strategy<Value = Vec
 pub(super) struct Dice(u64);
 
 impl Dice {
-    pub(super) const fn from_request(ask: &RequestSpec) -> Self {
-        Self(ask.choice)
+    pub(super) const fn from_request(spec: &RequestSpec) -> Self {
+        Self(spec.choice)
     }
 
     /// A number below `count`, if there is one.

@@ -17,8 +17,8 @@ const WAIT_MS: u64 = 3_600_000;
 const PAGE: usize = 100;
 
 /// Prints a row for each size, with a bar: one character is a quarter of the unit.
-fn plot(what: &str, unit: &str, sizes: &[u64], cost: impl Fn(u64) -> f64) {
-    println!("{what}");
+fn plot(title: &str, unit: &str, sizes: &[u64], cost: impl Fn(u64) -> f64) {
+    println!("{title}");
     for size in sizes {
         let cost = cost(*size);
         let bar = "█".repeat((cost * 4.0).round() as usize);

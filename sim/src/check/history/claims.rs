@@ -30,19 +30,19 @@ pub(super) const fn grant_ttl_ms(grant: &Grant) -> Option<u64> {
 
 /// Whether a claim got what it waited for. The capacity of permits may have changed meanwhile.
 pub(super) fn is_as_requested(claim: &PendingClaim, granted: &LockSet) -> bool {
-    let asked = &claim.parts;
-    if asked.is_for_item() {
-        return is_channel_for(asked, granted);
+    let requested = &claim.parts;
+    if requested.is_for_item() {
+        return is_channel_for(requested, granted);
     }
     let is_any =
         matches!(&claim.command.operation, Operation::Acquire(acquire) if acquire.any.is_some());
     if is_any {
-        let mut asked = asked.iter();
-        return granted.count() == 1 && asked.any(|part| part == granted.first());
+        let mut requested = requested.iter();
+        return granted.count() == 1 && requested.any(|part| part == granted.first());
     }
-    let same = |(asked, granted): (&Part, &Part)| match (asked.mode, granted.mode) {
+    let same = |(requested, granted): (&Part, &Part)| match (requested.mode, granted.mode) {
         (Mode::Permits { n, .. }, Mode::Permits { n: got, .. }) => n == got,
-        (asked, granted) => asked == granted,
+        (requested, granted) => requested == granted,
     };
     let keys = |parts: &LockSet| {
         parts
@@ -50,7 +50,7 @@ pub(super) fn is_as_requested(claim: &PendingClaim, granted: &LockSet) -> bool {
             .map(|part| part.key.clone())
             .collect::<Vec<_>>()
     };
-    keys(asked) == keys(granted) && asked.iter().zip(granted.iter()).all(same)
+    keys(requested) == keys(granted) && requested.iter().zip(granted.iter()).all(same)
 }
 
 pub(super) fn mark_modes(parts: &LockSet, marks: &mut Marks) {

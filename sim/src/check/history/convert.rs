@@ -58,7 +58,7 @@ impl History {
         fence: Fence,
         errors: &mut Violations,
     ) {
-        let place = (command.zone, fence);
+        let grant_id = (command.zone, fence);
         let live = self.locks.live_grant(command.zone, fence);
         let is_less = live.is_some_and(|live| {
             is_covered_by(&convert.parts, &live.parts) && has_permits(&convert.parts, &live.parts)
@@ -68,7 +68,7 @@ impl History {
             "only less is had under the same fence",
             || format!("{convert:?} of {live:?} was answered {fence}"),
         );
-        self.locks.on_downgraded(place, &convert.parts);
+        self.locks.on_downgraded(grant_id, &convert.parts);
     }
 
     /// A grant replaced another one.
@@ -79,15 +79,15 @@ impl History {
         beliefs: &mut LeaseValidityChecker,
         errors: &mut Violations,
     ) {
-        let place = (grant.zone, old);
+        let grant_id = (grant.zone, old);
         self.locks
-            .on_replaced(place, (grant, at_once), self.stamp, errors);
-        self.lateness.on_ended(place);
+            .on_replaced(grant_id, (grant, at_once), self.stamp, errors);
+        self.lateness.on_ended(grant_id);
         if let Some(ms) = grant.remaining_ms {
-            let place = (grant.zone, grant.fence);
-            self.lateness.on_lease_set(place, ms, errors);
+            let grant_id = (grant.zone, grant.fence);
+            self.lateness.on_lease_set(grant_id, ms, errors);
         }
-        beliefs.on_replaced(place, grant.fence);
+        beliefs.on_replaced(grant_id, grant.fence);
         beliefs.on_granted(errors.now, grant, errors);
     }
 
@@ -134,14 +134,14 @@ impl History {
     }
 }
 
-/// Whether `held` has at least as many permits of each lock as `asked`.
-fn has_permits(asked: &LockSet, held: &LockSet) -> bool {
+/// Whether `held` has at least as many permits of each lock as `requested`.
+fn has_permits(requested: &LockSet, held: &LockSet) -> bool {
     let number = |part: &Part| match part.mode {
         Mode::Permits { n, .. } => n,
         _ => 0,
     };
     let has = |part: &Part| number(part) <= held.of(&part.key).map_or(0, number);
-    asked.iter().all(has)
+    requested.iter().all(has)
 }
 
 /// The fence of the grant that a command converts.

@@ -77,8 +77,8 @@ impl History {
 }
 
 fn is_same_outcome(outcome: &DryRun, answer: &Answer) -> bool {
-    let is_refused = |why: &Refusal| match answer {
-        Answer::Refused(said) => std::mem::discriminant(why) == std::mem::discriminant(said),
+    let is_refused = |predicted: &Refusal| match answer {
+        Answer::Refused(actual) => std::mem::discriminant(predicted) == std::mem::discriminant(actual),
         _ => false,
     };
     match (outcome, answer) {
@@ -93,7 +93,7 @@ fn is_same_outcome(outcome: &DryRun, answer: &Answer) -> bool {
                 },
             ),
         ) => true,
-        (DryRun::Fail(why), _) => is_refused(why),
+        (DryRun::Fail(predicted), _) => is_refused(predicted),
         (DryRun::Get(_), Answer::Granted(_) | Answer::Converted { .. })
         | (DryRun::Wait { .. }, Answer::Queued { .. }) => true,
         (DryRun::Do { .. }, answer) => !matches!(

@@ -8,8 +8,8 @@ use tenure_core::query::{EventId, EventPage, EventQuery, LockEvent, event_page};
 
 impl History {
     /// A client got a page of the history of some locks.
-    pub fn check_event_page(&self, asked: &EventQuery, page: &EventPage, errors: &mut Violations) {
-        let asked_after = asked.after.unwrap_or_default();
+    pub fn check_event_page(&self, query: &EventQuery, page: &EventPage, errors: &mut Violations) {
+        let query_after = query.after.unwrap_or_default();
         let first = page.transitions.first().map(|first| first.moment);
         let after = match first {
             // The server may have forgotten earlier events. It says so.
@@ -17,18 +17,18 @@ impl History {
                 number: first.number - 1,
                 ..first
             },
-            _ => asked_after,
+            _ => query_after,
         };
         errors.check(
-            page.upto >= asked_after,
+            page.upto >= query_after,
             "a watcher never goes back",
-            || format!("after {asked_after}, upto {}", page.upto),
+            || format!("after {query_after}, upto {}", page.upto),
         );
         let truth = event_page(
             &self.machine,
             ZONE,
             &EventQuery {
-                of: asked.of.clone(),
+                of: query.of.clone(),
                 after: Some(after),
                 limit: page.transitions.len() + 1,
             },
@@ -42,7 +42,7 @@ impl History {
         errors.check(
             truth == page.transitions,
             "what is told of the past is all that happened",
-            || format!("{asked:?}: told {page:?}, the log says {truth:?}"),
+            || format!("{query:?}: told {page:?}, the log says {truth:?}"),
         );
     }
 }

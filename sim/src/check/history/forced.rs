@@ -42,12 +42,12 @@ impl History {
     /// An operator revoked a grant: its holder keeps it until `last` at most.
     pub(super) fn on_revoked(
         &mut self,
-        place: (ZoneId, Fence),
+        grant_id: (ZoneId, Fence),
         last: ClusterTime,
         errors: &mut Violations,
     ) {
-        self.taken.wanted.insert(place);
-        self.locks.on_revoked(place, last, errors);
+        self.taken.wanted.insert(grant_id);
+        self.locks.on_revoked(grant_id, last, errors);
     }
 
     /// Whether an operator revoked a grant.

@@ -85,9 +85,9 @@ impl History {
                 Answer::AttemptFailed { item, .. },
                 Operation::FailAttempt { fence, .. } | Operation::ReportFailure { fence, .. },
             ) => {
-                let place = (case.command.zone, *fence);
-                self.locks.on_released(place, (false, 0), true, errors);
-                self.lateness.on_ended(place);
+                let grant_id = (case.command.zone, *fence);
+                self.locks.on_released(grant_id, (false, 0), true, errors);
+                self.lateness.on_ended(grant_id);
                 self.check_release_proof(case, *fence, beliefs, errors);
                 self.items.on_reported(*fence, *item, errors);
                 if let Answer::AttemptFailed { retry_ms, .. } = case.answer {

@@ -162,11 +162,11 @@ impl History {
         errors: &mut Violations,
     ) {
         let written = self.cards.version_at(slot, zone, &view.key);
-        let card = view.card.as_ref();
-        let told = card.map_or(Version::default(), |card| card.version);
-        errors.check(told == written, "a read tells what the log says", || {
+        let metadata = view.card.as_ref();
+        let reported = metadata.map_or(Version::default(), |metadata| metadata.version);
+        errors.check(reported == written, "a read tells what the log says", || {
             format!(
-                "{:?} at {slot}: told {card:?}, the log has {written}",
+                "{:?} at {slot}: told {metadata:?}, the log has {written}",
                 view.key
             )
         });

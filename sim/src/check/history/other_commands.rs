@@ -35,9 +35,9 @@ impl History {
                 marks.hit(Mark::Killed);
                 self.on_kill_answered(kill, *session, errors);
             }
-            (answer, asked) => errors.record(
+            (answer, operation) => errors.record(
                 "an answer is one to what was asked",
-                format!("{asked:?}: {answer:?}"),
+                format!("{operation:?}: {answer:?}"),
             ),
         }
     }

@@ -19,9 +19,9 @@ const MODES: [Mode; 6] = [
     Mode::Exclusive,
 ];
 
-/// Whether `held` covers `asked`: each key, in a mode that excludes every mode that the asked one
+/// Whether `held` covers `requested`: each key, in a mode that excludes every mode that the asked one
 /// excludes.
-pub(super) fn is_covered_by(asked: &LockSet, held: &LockSet) -> bool {
+pub(super) fn is_covered_by(requested: &LockSet, held: &LockSet) -> bool {
     let has = |part: &Part| {
         let mine = held.of(&part.key);
         mine.is_some_and(|mine| {
@@ -29,7 +29,7 @@ pub(super) fn is_covered_by(asked: &LockSet, held: &LockSet) -> bool {
             others.all(|other| compatible(part.mode, *other) || !compatible(mine.mode, *other))
         })
     };
-    asked.iter().all(has)
+    requested.iter().all(has)
 }
 
 impl History {

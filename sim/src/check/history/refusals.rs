@@ -25,7 +25,7 @@ impl History {
                 self.on_held_refusal(command, by, errors, marks);
             }
             Refusal::WaitTimeout { .. } => marks.hit(Mark::WaitTimeout),
-            Refusal::Quota { what } => self.check_full_refusal(command, *what, errors, marks),
+            Refusal::Quota { what: table } => self.check_full_refusal(command, *table, errors, marks),
             Refusal::RequestIdReused | Refusal::Invalid { .. } | Refusal::UserFull(_) => {
                 errors.record("no refusal without its reason", format!("{refusal:?}"));
             }
@@ -108,16 +108,16 @@ impl History {
     fn check_full_refusal(
         &mut self,
         command: &Command,
-        what: Table,
+        table: Table,
         errors: &mut Violations,
         marks: &mut Marks,
     ) {
         marks.hit(Mark::QuotaRefused);
-        marks.sometimes(what == Table::Entries, Mark::EntriesFull);
-        marks.sometimes(what == Table::QueueItems, Mark::QueueFull);
-        let stands = !self.once.is_first_refusal(command) || self.is_full(command, what);
+        marks.sometimes(table == Table::Entries, Mark::EntriesFull);
+        marks.sometimes(table == Table::QueueItems, Mark::QueueFull);
+        let stands = !self.once.is_first_refusal(command) || self.is_full(command, table);
         errors.check(stands, "no refusal without its reason", || {
-            format!("{what} are not full")
+            format!("{table} are not full")
         });
     }
 
@@ -231,11 +231,11 @@ impl History {
                 let history = self.machine.shared_config().history();
                 let mut marks = history.map(|past| past.mark.change);
                 let is_known = marks.any(|change| change == configure.expect);
-                let is_told = made.is_none() || !is_known;
-                errors.check(is_told, "a retry gets its answer", detail);
+                let is_answered = made.is_none() || !is_known;
+                errors.check(is_answered, "a retry gets its answer", detail);
             }
-            Answer::Refused(Refusal::ConfigUnfit { why }) => {
-                marks.sometimes(*why == ChangeConflict::NotInvited, Mark::UninvitedRefused);
+            Answer::Refused(Refusal::ConfigUnfit { why: reason }) => {
+                marks.sometimes(*reason == ChangeConflict::NotInvited, Mark::UninvitedRefused);
                 let is_clients = matches!(configure.change, Change::Policy(_));
                 errors.check(!is_clients, "clients ask for what fits", detail);
             }

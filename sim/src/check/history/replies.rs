@@ -70,7 +70,7 @@ impl History {
             );
             return;
         };
-        let said = applied.events.iter().any(|event| match event {
+        let is_logged = applied.events.iter().any(|event| match event {
             Event::Answered {
                 command_id,
                 answer: other,
@@ -84,8 +84,8 @@ impl History {
             | Event::SessionKilled { .. } => false,
         });
         let is_over = *answer == Answer::Refused(Refusal::Over);
-        let said = said || is_over && self.has_ended_attempt(&applied.events);
-        errors.check(said, "what is acknowledged is in the log", || {
+        let is_logged = is_logged || is_over && self.has_ended_attempt(&applied.events);
+        errors.check(is_logged, "what is acknowledged is in the log", || {
             format!(
                 "server {node} answered {answer:?}; slot {slot} did {:?}",
                 applied.events

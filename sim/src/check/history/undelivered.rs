@@ -39,7 +39,7 @@ impl History {
         let owners = self
             .owners
             .iter()
-            .filter(|(place, _)| self.locks.live_grant(place.0, place.1).is_some());
+            .filter(|(grant_id, _)| self.locks.live_grant(grant_id.0, grant_id.1).is_some());
         let mut late = owners.filter(|(_, holder)| is_late(holder));
         let first = late.next();
         errors.check(

@@ -1,13 +1,13 @@
 use super::*;
 use tenure_core::protocol::key::Key;
 
-fn call(client: usize, span: (Nanos, Nanos), told: CallOutcome) -> Call {
+fn call(client: usize, span: (Nanos, Nanos), outcome: CallOutcome) -> Call {
     Call {
         client,
         key: Key::from_path("the/lock").expect("a key"),
         called: span.0,
         returned: (span.1 > 0).then_some(span.1),
-        told,
+        told: outcome,
     }
 }
 

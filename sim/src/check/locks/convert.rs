@@ -14,8 +14,8 @@ pub fn with_converted_part(parts: &LockSet, part: &Part) -> LockSet {
 
 impl LockChecker {
     /// A grant was converted to weaker modes.
-    pub fn on_downgraded(&mut self, place: (ZoneId, Fence), to: &LockSet) {
-        if let Some(live) = self.live.get_mut(&place) {
+    pub fn on_downgraded(&mut self, grant_id: (ZoneId, Fence), to: &LockSet) {
+        if let Some(live) = self.live.get_mut(&grant_id) {
             live.parts = to.iter().fold(live.parts.clone(), |all, part| {
                 with_converted_part(&all, part)
             });

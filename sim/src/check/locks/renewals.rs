@@ -38,9 +38,9 @@ impl LockChecker {
         };
         let is_next = new.is_some() && command.validity.renewal == Some(live.renewals);
         live.renewals += 1;
-        let asks_for_less = new.is_some() && Some(end) < live.deadline;
-        self.shortened += u64::from(asks_for_less && is_next);
-        self.kept += u64::from(asks_for_less && !is_next);
+        let is_shorter = new.is_some() && Some(end) < live.deadline;
+        self.shortened += u64::from(is_shorter && is_next);
+        self.kept += u64::from(is_shorter && !is_next);
         live.deadline = live.deadline.filter(|_| !is_next).max(Some(end));
     }
 }

@@ -33,6 +33,6 @@ impl LockChecker {
             .live
             .iter()
             .filter(|(_, live)| live.session == Some(session));
-        mine.map(|(place, _)| *place).collect()
+        mine.map(|(grant_id, _)| *grant_id).collect()
     }
 }

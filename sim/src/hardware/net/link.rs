@@ -125,8 +125,8 @@ impl Link {
 
     pub(super) fn record_arrival(&mut self, at: Nanos) {
         self.last_arrival = self.last_arrival.max(at);
-        let place = self.under_way.partition_point(|other| *other <= at);
-        self.under_way.insert(place, at);
+        let position = self.under_way.partition_point(|other| *other <= at);
+        self.under_way.insert(position, at);
     }
 
     pub(super) fn store_for_replay(&mut self, frame: Frame) {
@@ -136,7 +136,7 @@ impl Link {
         self.old.push_back(frame);
     }
 
-    pub(super) fn frame_to_replay(&self, draw: usize) -> Option<&Frame> {
-        self.old.get(draw.checked_rem(self.old.len())?)
+    pub(super) fn frame_to_replay(&self, random: usize) -> Option<&Frame> {
+        self.old.get(random.checked_rem(self.old.len())?)
     }
 }

@@ -89,12 +89,12 @@ impl World {
         let Some((_, connection)) = server.connections.get_mut(&number) else {
             return;
         };
-        let (mut input, mut asked, mut out) =
+        let (mut input, mut requests, mut out) =
             (BytesMut::from(&bytes[..]), Vec::new(), BytesMut::new());
-        let read = connection.read_requests(&server.config, &mut input, &mut asked, &mut out);
+        let read = connection.read_requests(&server.config, &mut input, &mut requests, &mut out);
         assert!(read.is_ok(), "a server can read what a client sends");
         self.transmit(conn, 1, out.freeze());
-        for one in asked {
+        for one in requests {
             self.seen.late_requests += u64::from(is_left);
             let (request, tag) = (
                 one.request,

@@ -83,8 +83,8 @@ pub(crate) async fn change_and_print(
 pub(crate) fn split_settings<'a>(settings: &'a [String]) -> Result<Vec<(&'a str, &'a str)>, Exit> {
     let pair = |setting: &'a String| {
         let is_secret = may_be_secret(setting);
-        let shown = print::safe_text(if is_secret { "…" } else { setting });
-        let wrong = || Exit::usage(format!("{shown}: expected NAME=VALUE"));
+        let escaped = print::safe_text(if is_secret { "…" } else { setting });
+        let wrong = || Exit::usage(format!("{escaped}: expected NAME=VALUE"));
         setting.split_once('=').ok_or_else(wrong)
     };
     settings.iter().map(pair).collect()
@@ -100,13 +100,13 @@ pub(crate) async fn send_change(
 ) -> Result<Value, Exit> {
     let by = user_name();
     form.push(("by", &by));
-    let ask = HttpRequest {
+    let request = HttpRequest {
         method,
         form: &form,
         expect,
         ..HttpRequest::get(path)
     };
-    let answer = http::send_request(service, &ask).await?;
+    let answer = http::send_request(service, &request).await?;
     for warning in array_or_empty(&answer["warnings"]) {
         eprintln!("tenure: warning: {}", safe_json_text(warning));
     }
@@ -195,9 +195,9 @@ fn format_planned_role(next: &Value) -> Option<String> {
 
 fn print_history(history: &Value) -> Result<(), Exit> {
     let past = array_or_empty(&history["changes"]).iter().map(|past| {
-        let [change, what] = ["change", "what"].map(|name| past[name].to_string());
+        let [change, summary] = ["change", "what"].map(|name| past[name].to_string());
         let ago = format_optional_duration(past["age_ms"].as_u64());
-        [change, ago, safe_json_text(&past["by"]), what]
+        [change, ago, safe_json_text(&past["by"]), summary]
     });
     TablePrinter::new(["CHANGE", "AGO", "BY", "WHAT"]).print_page(past)
 }

@@ -62,32 +62,32 @@ enum Severity {
 }
 
 impl Check {
-    fn new(state: Severity, group: &'static str, what: impl Into<String>) -> Self {
+    fn new(state: Severity, group: &'static str, summary: impl Into<String>) -> Self {
         Self {
             group,
             state,
-            what: what.into(),
+            what: summary.into(),
             why: String::new(),
             act: String::new(),
         }
     }
 
-    fn good(group: &'static str, what: impl Into<String>) -> Self {
-        Self::new(Severity::Good, group, what)
+    fn good(group: &'static str, summary: impl Into<String>) -> Self {
+        Self::new(Severity::Good, group, summary)
     }
 
     /// A warning. It needs a [`Self::with_cause`] and a [`Self::with_fix`].
-    fn warning(group: &'static str, what: impl Into<String>) -> Self {
-        Self::new(Severity::Warning, group, what)
+    fn warning(group: &'static str, summary: impl Into<String>) -> Self {
+        Self::new(Severity::Warning, group, summary)
     }
 
     /// An error. It needs a [`Self::with_cause`] and a [`Self::with_fix`].
-    fn error(group: &'static str, what: impl Into<String>) -> Self {
-        Self::new(Severity::Wrong, group, what)
+    fn error(group: &'static str, summary: impl Into<String>) -> Self {
+        Self::new(Severity::Wrong, group, summary)
     }
 
-    fn with_cause(mut self, why: impl Into<String>) -> Self {
-        self.why = why.into();
+    fn with_cause(mut self, cause: impl Into<String>) -> Self {
+        self.why = cause.into();
         self
     }
 
@@ -104,8 +104,8 @@ impl Check {
 }
 
 /// The warning for a disk whose syncs take longer than [`SYNC_MS_MAX`].
-fn slow_disk_warning(group: &'static str, what: String) -> Check {
-    Check::warning(group, what)
+fn slow_disk_warning(group: &'static str, summary: String) -> Check {
+    Check::warning(group, summary)
         .with_cause("every change waits for the disks of a majority")
         .with_fix("check which other programs write to that disk (iostat -x 1); a local SSD takes less than 10 ms")
 }
@@ -147,9 +147,9 @@ fn print_checks(checks: &[Check]) -> Result<(), Exit> {
         };
         let sign = colorize(&format!("{sign:<9}"), tone);
         print_line(format!("  {sign}  {}", safe_text(&check.what)))?;
-        for (word, said_of_it) in [("why", &check.why), ("do", &check.act)] {
-            if !said_of_it.is_empty() {
-                print_line(format!("             {word:<3}  {}", safe_text(said_of_it)))?;
+        for (word, text) in [("why", &check.why), ("do", &check.act)] {
+            if !text.is_empty() {
+                print_line(format!("             {word:<3}  {}", safe_text(text)))?;
             }
         }
     }

@@ -143,11 +143,11 @@ async fn remove(id: u64, expect: Option<u64>, service: &ServiceArgs) -> Result<V
         return removed;
     }
     let config = http::get(service, "/v1/config").await?;
-    let wanted = config["members_min"].as_u64().unwrap_or_default();
+    let required = config["members_min"].as_u64().unwrap_or_default();
     Err(Exit::refused(format!(
-        "server {id} can't be removed, because members_min requires {wanted} members. Run `tenure config set members_min={}`, \
+        "server {id} can't be removed, because members_min requires {required} members. Run `tenure config set members_min={}`, \
          and repeat this command. Raise the setting again when a new server has joined",
-        wanted.saturating_sub(1)
+        required.saturating_sub(1)
     )))
 }
 
@@ -175,8 +175,8 @@ async fn transfer_leader(to: Option<u64>, service: &ServiceArgs) -> Result<(), E
     let mut attempts = if to.is_some() { TRANSFER_ATTEMPTS } else { 1 };
     let end = clock::now().plus(ELECTION_TIMEOUT);
     loop {
-        let asked = http::post(service, "/v1/cluster:transfer-leader", &form).await?;
-        let before = asked["leader"].as_u64();
+        let response = http::post(service, "/v1/cluster:transfer-leader", &form).await?;
+        let before = response["leader"].as_u64();
         let deadline = clock::now().plus(TRANSFER_TIMEOUT);
         attempts -= 1;
         match wait_for_new_leader(service, to, before, before, deadline).await {
@@ -199,13 +199,13 @@ async fn wait_for_new_leader(
         Some(_) => now == to,
         None => now.is_some() && before.is_some() && now != before,
     };
-    let (mut look_at, end) = (deadline, deadline.plus(ELECTION_TIMEOUT));
+    let (mut check_at, end) = (deadline, deadline.plus(ELECTION_TIMEOUT));
     while !is_done(now) {
-        if clock::now() >= look_at {
+        if clock::now() >= check_at {
             if clock::now() >= end || !is_leader_unsettled(service, now).await {
                 return Err(Exit::refused(failed_transfer_message(to, now)));
             }
-            look_at = clock::now().plus(TRANSFER_TIMEOUT);
+            check_at = clock::now().plus(TRANSFER_TIMEOUT);
         }
         clock::sleep(POLL_INTERVAL).await;
         now = fetch_leader(service).await?;

@@ -145,7 +145,7 @@ async fn write_backup_file(
     let backup = Backup::read_open(unfinished.as_file(), file).map_err(Exit::refused)?;
     unfinished
         .persist(file)
-        .map_err(|kept| failed(kept.error))?;
+        .map_err(|failure| failed(failure.error))?;
     let synced = File::open(folder).and_then(|folder| folder.sync_all());
     synced.map(|()| backup).map_err(failed)
 }
@@ -155,8 +155,8 @@ async fn write_backup_file(
 async fn save_to_stdout(args: &SaveArgs) -> Result<Backup, Exit> {
     let mut out = io::stdout();
     if out.is_terminal() {
-        let what = "standard output is a terminal: redirect it to a file, and leave out -t of `kubectl exec`";
-        return Err(Exit::usage(what));
+        let message = "standard output is a terminal: redirect it to a file, and leave out -t of `kubectl exec`";
+        return Err(Exit::usage(message));
     }
     let memory = memfd_create("backup", MemfdFlags::CLOEXEC).map_err(io::Error::from)?;
     let mut memory = File::from(memory);
@@ -192,7 +192,7 @@ fn describe_backup(backup: &Backup, output: OutputFormat) -> Vec<String> {
         backup.restore_losses(),
     );
     if output == OutputFormat::Json {
-        let mut shown = json!({
+        let mut json = json!({
             "cluster": cluster.to_string(),
             "taken": taken,
             "index": index.get(),
@@ -200,9 +200,9 @@ fn describe_backup(backup: &Backup, output: OutputFormat) -> Vec<String> {
             "losses": losses,
         });
         for (kind, count) in backup.counts() {
-            shown[kind] = count.into();
+            json[kind] = count.into();
         }
-        return vec![shown.to_string()];
+        return vec![json.to_string()];
     }
     let counts = backup
         .counts()

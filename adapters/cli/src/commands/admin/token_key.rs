@@ -109,36 +109,36 @@ async fn check_servers_ready(
     name: &str,
     service: &ServiceArgs,
 ) -> Result<(), Exit> {
-    let refused = |why: String| {
+    let refused = |reason: String| {
         let risk = "--lose-locks skips this check, and clients may lose their locks";
-        Exit::refused(format!("the key was not changed: {why}. {risk}"))
+        Exit::refused(format!("the key was not changed: {reason}. {risk}"))
     };
     let unasked = |exit: Exit| refused(format!("the servers can't be reached ({})", exit.message));
-    let asked = async { ClusterState::fetch(&http::discover_addresses(service).await?).await };
-    let servers = match asked.await {
+    let fetching = async { ClusterState::fetch(&http::discover_addresses(service).await?).await };
+    let servers = match fetching.await {
         Ok(servers) => servers,
         // A further key does no harm, and the next step asks again.
         Err(_) if step == RotationStep::Add => return Ok(()),
         Err(exit) => return Err(unasked(exit)),
     };
-    if let Some((server, why)) = servers
+    if let Some((server, reason)) = servers
         .down_servers()
         .next()
         .filter(|_| step != RotationStep::Add)
     {
-        let why = format!("server {} can't be reached ({why})", server.id);
-        return Err(refused(why));
+        let reason = format!("server {} can't be reached ({reason})", server.id);
+        return Err(refused(reason));
     }
     let needs = |(id, status)| not_ready_reason(step, name, id, status);
-    if let Some(why) = servers.up_servers().find_map(needs) {
-        return Err(refused(why));
+    if let Some(reason) = servers.up_servers().find_map(needs) {
+        return Err(refused(reason));
     }
     if step == RotationStep::Drop {
         let users = http::get(service, "/v1/users").await.map_err(unasked)?;
         let users = users_with_old_keys(&users);
         if !users.is_empty() {
-            let why = format!("these users need new API keys: {}", users.join(", "));
-            return Err(refused(why));
+            let reason = format!("these users need new API keys: {}", users.join(", "));
+            return Err(refused(reason));
         }
     }
     Ok(())
@@ -193,21 +193,21 @@ mod tests {
             let status = json!({ "token_key": token_key, "older_tokens": older_tokens });
             serde_json::from_value::<ReportedStatus>(status).expect("it is one")
         };
-        let why = |step, status| not_ready_reason(step, "new+old", 3, &status).unwrap_or_default();
+        let reason = |step, status| not_ready_reason(step, "new+old", 3, &status).unwrap_or_default();
         for step in [RotationStep::Swap, RotationStep::Drop] {
-            let other = why(step, status("old+new", Some(0)));
+            let other = reason(step, status("old+new", Some(0)));
             assert!(
                 other.starts_with("server 3 has another token key"),
                 "{other}"
             );
         }
-        assert_eq!(why(RotationStep::Swap, status("new+old", None)), "");
-        assert_eq!(why(RotationStep::Drop, status("new+old", Some(0))), "");
+        assert_eq!(reason(RotationStep::Swap, status("new+old", None)), "");
+        assert_eq!(reason(RotationStep::Drop, status("new+old", Some(0))), "");
         assert!(
-            why(RotationStep::Drop, status("new+old", Some(2)))
+            reason(RotationStep::Drop, status("new+old", Some(2)))
                 .ends_with("from before the new key: 2")
         );
-        assert!(why(RotationStep::Drop, status("new+old", None)).contains("all servers sign"));
+        assert!(reason(RotationStep::Drop, status("new+old", None)).contains("all servers sign"));
     }
 
     #[test]

@@ -124,8 +124,8 @@ async fn wait_for_log_trim(own: &LocalCluster, away: usize, slot: u64) -> Result
     let until = clock::now().plus(TIMEOUT);
     while clock::now() < until {
         let mut all = true;
-        for place in (0..own.server_count()).filter(|place| *place != away) {
-            let made = own.snapshot_slots(place)?;
+        for index in (0..own.server_count()).filter(|index| *index != away) {
+            let made = own.snapshot_slots(index)?;
             all &= made.iter().filter(|made| **made > slot).count() >= 2;
         }
         if all {
@@ -246,7 +246,7 @@ mod tests {
         let line = table.lines().find(|line| line.starts_with("catching up"));
         let words: Vec<&str> = line.unwrap().split_whitespace().skip(2).collect();
         assert_eq!(words, ["1.00", "1", "1.50", "1.50", "1.50", "1.50"]);
-        let wanted = "\"catching_up\":{\"seconds\":1.000,\"cycles_per_s\":1.0,\"p50_ms\":1.500,";
-        assert!(report.to_json().contains(wanted), "{}", report.to_json());
+        let expected = "\"catching_up\":{\"seconds\":1.000,\"cycles_per_s\":1.0,\"p50_ms\":1.500,";
+        assert!(report.to_json().contains(expected), "{}", report.to_json());
     }
 }

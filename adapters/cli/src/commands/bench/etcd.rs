@@ -100,14 +100,14 @@ impl GatewayClient {
             json_text_field(&granted, "ID")?,
             format!("{name:0>NAME_LETTERS$}"),
         );
-        let wanted = format!(r#"{{"name":"{name}","lease":"{lease}"}}"#);
-        Ok(Self { conn, host, wanted })
+        let lock_body = format!(r#"{{"name":"{name}","lease":"{lease}"}}"#);
+        Ok(Self { conn, host, wanted: lock_body })
     }
 
     /// Takes and releases the client's lock. Returns the time at which it held the lock.
     pub(super) async fn lock_and_release(&mut self) -> io::Result<HostTime> {
-        let Self { conn, host, wanted } = self;
-        let key = json_text_field(&post(conn, host, "/v3/lock/lock", wanted).await?, "key")?;
+        let Self { conn, host, wanted: lock_body } = self;
+        let key = json_text_field(&post(conn, host, "/v3/lock/lock", lock_body).await?, "key")?;
         let held = clock::now();
         let key = format!(r#"{{"key":"{key}"}}"#);
         post(conn, host, "/v3/lock/unlock", &key).await?;

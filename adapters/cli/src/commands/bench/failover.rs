@@ -56,13 +56,13 @@ pub(super) async fn measure(bench: &BenchArgs, times: u16) -> Result<FailoverRep
 }
 
 async fn repeat_measurement(
-    what: &str,
+    label: &str,
     times: u16,
     mut one: impl AsyncFnMut() -> Result<Duration, Exit>,
 ) -> Result<Vec<Duration>, Exit> {
     let mut took = Vec::new();
     for number in 1..=times {
-        took.push(show_elapsed(&format!("{what} ({number} of {times})"), one()).await?);
+        took.push(show_elapsed(&format!("{label} ({number} of {times})"), one()).await?);
     }
     took.sort_unstable();
     Ok(took)
@@ -176,11 +176,11 @@ mod tests {
             follower_killed: vec![Duration::from_millis(2)],
             follower_stopped: vec![Duration::from_millis(3)],
         };
-        let wanted = "{\"servers\":3,\"times\":3,\"killed_p50_ms\":30.0,\"killed_worst_ms\":90.0,\
+        let expected = "{\"servers\":3,\"times\":3,\"killed_p50_ms\":30.0,\"killed_worst_ms\":90.0,\
                       \"stopped_p50_ms\":300.0,\"stopped_worst_ms\":400.0,\
                       \"follower_killed_p50_ms\":2.0,\"follower_killed_worst_ms\":2.0,\
                       \"follower_stopped_p50_ms\":3.0,\"follower_stopped_worst_ms\":3.0}\n";
-        assert_eq!(report.to_json(), wanted);
+        assert_eq!(report.to_json(), expected);
         let table = report.to_table();
         let words = |line: &str| {
             line.split_whitespace()

@@ -101,10 +101,10 @@ impl ForeignCluster {
     fn check_running(&mut self) -> Result<(), Exit> {
         for ChildGuard(child) in &mut self.processes {
             if let Some(status) = child.try_wait()? {
-                let what = format!(
+                let message = format!(
                     "it exited during startup ({status}): check that it is the server's program"
                 );
-                return Err(Exit::with_subject(Code::Config, &self.subject)(what));
+                return Err(Exit::with_subject(Code::Config, &self.subject)(message));
             }
         }
         Ok(())

@@ -122,15 +122,15 @@ async fn start_listeners(count: usize, at: SocketAddr) -> io::Result<Vec<HttpCon
 
 /// Waits until `count` clients wait for the lock.
 async fn wait_until_queued(count: usize, at: SocketAddr) -> Result<(), Exit> {
-    let mut asks = HttpConnection::connect(at)
+    let mut conn = HttpConnection::connect(at)
         .await
         .map_err(no_service_error)?;
-    let look = stream_request("GET", &format!("/v1/locks/{LOCK}"), at);
-    let wanted = format!("\"waiting\":{count}}}");
+    let request = stream_request("GET", &format!("/v1/locks/{LOCK}"), at);
+    let expected = format!("\"waiting\":{count}}}");
     let until = clock::now().plus(TIMEOUT);
     while clock::now() < until {
-        let lock = asks.call(&[&look]).await.map_err(no_service_error)?;
-        if lock.contains(&wanted) {
+        let lock = conn.call(&[&request]).await.map_err(no_service_error)?;
+        if lock.contains(&expected) {
             return Ok(());
         }
         clock::sleep(POLL_INTERVAL).await;

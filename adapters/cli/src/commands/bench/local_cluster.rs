@@ -146,8 +146,8 @@ impl LocalCluster {
     pub(super) async fn wait_for_leader(&self) -> Result<usize, Exit> {
         let until = clock::now().plus(TIMEOUT);
         while clock::now() < until {
-            if let Some(place) = self.servers.iter().position(ServerProcess::is_leader) {
-                return Ok(place);
+            if let Some(index) = self.servers.iter().position(ServerProcess::is_leader) {
+                return Ok(index);
             }
             clock::sleep(Duration::from_millis(5)).await;
         }
@@ -155,15 +155,15 @@ impl LocalCluster {
     }
 
     /// Starts a killed server again. Does not wait for it.
-    pub(super) fn restart(&mut self, place: usize) -> Result<(), Exit> {
-        let member = self.servers[place].member;
-        self.servers[place] = ServerProcess::start(&self.program, &self.dev, member)?;
+    pub(super) fn restart(&mut self, index: usize) -> Result<(), Exit> {
+        let member = self.servers[index].member;
+        self.servers[index] = ServerProcess::start(&self.program, &self.dev, member)?;
         Ok(())
     }
 
     /// The slots of the snapshots that a server has.
-    pub(super) fn snapshot_slots(&self, place: usize) -> io::Result<Vec<u64>> {
-        let data = self.dev.settings(self.servers[place].member).data;
+    pub(super) fn snapshot_slots(&self, index: usize) -> io::Result<Vec<u64>> {
+        let data = self.dev.settings(self.servers[index].member).data;
         let mut slots = Vec::new();
         for entry in std::fs::read_dir(data.join("snap"))? {
             let name = entry?.file_name();
@@ -211,13 +211,13 @@ impl ServerProcess {
         // The progress line on the terminal is that of the bench.
         let mut child = command.env("TERM", "dumb").spawn()?;
         let stdout = BufReader::new(child.stdout.take().expect("standard output is a pipe"));
-        let (tell, said) = mpsc::sync_channel(1024);
+        let (sender, status_lines) = mpsc::sync_channel(1024);
         let mut lines = stdout.lines().map_while(Result::ok);
-        std::thread::spawn(move || lines.try_for_each(|line| tell.send(line)));
+        std::thread::spawn(move || lines.try_for_each(|line| sender.send(line)));
         Ok(Self {
             member,
             process: ChildGuard(child),
-            said,
+            said: status_lines,
             leads: Cell::new(false),
         })
     }

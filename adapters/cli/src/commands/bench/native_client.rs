@@ -132,7 +132,7 @@ impl BenchConnection {
     }
 
     /// Sends a request, in the session if there is one. Returns its last answer.
-    async fn call(&mut self, ask: &ClientRequest) -> io::Result<ServerMessage> {
+    async fn call(&mut self, request: &ClientRequest) -> io::Result<ServerMessage> {
         let (mut id, mut client) = (RequestId::new(1), command::RetryIdentity::None);
         if let Some(session) = self.session {
             self.seq += 1;
@@ -144,7 +144,7 @@ impl BenchConnection {
             };
         }
         self.caller
-            .write_request(id, &client, ask, &mut self.output);
+            .write_request(id, &client, request, &mut self.output);
         self.read_final_answer().await
     }
 
@@ -163,9 +163,9 @@ impl BenchConnection {
 
     async fn read_message(&mut self) -> io::Result<ServerMessage> {
         loop {
-            let heard = self.caller.read_response(&mut self.input);
-            if let Some(heard) = heard.map_err(io::Error::other)? {
-                return Ok(heard.message);
+            let response = self.caller.read_response(&mut self.input);
+            if let Some(response) = response.map_err(io::Error::other)? {
+                return Ok(response.message);
             }
             self.stream.write_all(&mut self.output).await?;
             if self.stream.read(&mut self.input).await? == 0 {

@@ -68,9 +68,9 @@ fn compute_figures(counted: &Measurement) -> Figures {
 }
 
 /// A figure with this many decimal places, or `otherwise` if it is the result of a division by zero.
-fn format_decimal(figure: f64, places: usize, otherwise: &str) -> String {
+fn format_decimal(figure: f64, decimals: usize, otherwise: &str) -> String {
     match figure.is_finite() {
-        true => format!("{figure:.places$}"),
+        true => format!("{figure:.decimals$}"),
         false => otherwise.to_owned(),
     }
 }
@@ -201,8 +201,8 @@ mod tests {
                 .into(),
             beside: vec![("waiters", 7)],
         };
-        let wanted = "\"p50_ms\":{\"alone\":20.000,\"beside_the_crowd\":20.000,\"ratio\":1.000,";
-        assert!(turns.to_json().contains(wanted), "{}", turns.to_json());
+        let expected = "\"p50_ms\":{\"alone\":20.000,\"beside_the_crowd\":20.000,\"ratio\":1.000,";
+        assert!(turns.to_json().contains(expected), "{}", turns.to_json());
         assert!(
             turns.to_json().ends_with(",\"waiters\":7}\n"),
             "{}",
@@ -230,11 +230,11 @@ mod tests {
             beside: Vec::new(),
         };
         let json: serde_json::Value = serde_json::from_str(&turns.to_json()).unwrap();
-        let wanted = serde_json::json!({
+        let expected = serde_json::json!({
             "tenure": 100.0, "etcd": 20.0, "redis": 200.0,
             "ratio": 0.2, "tenure_over_etcd": 5.0, "tenure_over_redis": 0.5,
         });
-        assert_eq!(json["cycles_per_s"], wanted);
+        assert_eq!(json["cycles_per_s"], expected);
         assert_eq!(json["cpu_us"].get("ratio"), Some(&serde_json::Value::Null));
     }
 }

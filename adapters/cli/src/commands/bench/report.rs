@@ -43,8 +43,8 @@ impl Samples {
 
 /// The duration that this many of a thousand samples did not exceed. Zero if there are none.
 fn quantile(sorted: &[u32], permille: usize) -> u32 {
-    let place = (sorted.len() * permille).div_ceil(1000).saturating_sub(1);
-    sorted.get(place).copied().unwrap_or(0)
+    let index = (sorted.len() * permille).div_ceil(1000).saturating_sub(1);
+    sorted.get(index).copied().unwrap_or(0)
 }
 
 /// The result of one run.
@@ -152,7 +152,7 @@ mod tests {
             },
             cold_start: None,
         };
-        let wanted = r#"{"servers":3,"clients":2,"protocol":"native","mode":"cycle","seconds":1.000,"cycles":2,"cycles_per_s":2.0,"p50_us":200,"p99_us":300,"p999_us":300,"cycle_p50_us":400,"cycle_p99_us":500,"server_cpu_s_per_1000":0.01000,"syncs":6,"ops_per_sync":2.00,"disk_bytes_per_cycle":2048,"rss_bytes":1048576}"#;
-        assert_eq!(report.to_json(), format!("{wanted}\n"));
+        let expected = r#"{"servers":3,"clients":2,"protocol":"native","mode":"cycle","seconds":1.000,"cycles":2,"cycles_per_s":2.0,"p50_us":200,"p99_us":300,"p999_us":300,"cycle_p50_us":400,"cycle_p99_us":500,"server_cpu_s_per_1000":0.01000,"syncs":6,"ops_per_sync":2.00,"disk_bytes_per_cycle":2048,"rss_bytes":1048576}"#;
+        assert_eq!(report.to_json(), format!("{expected}\n"));
     }
 }

@@ -181,14 +181,14 @@ async fn print_holder(request: LockRequest, claim: &ClaimArgs) -> Infallible {
             format_holders(&no.by)
         );
     } else if let Some(by) = by.first() {
-        let what = match (&*claim.names, &*claim.and, &claim.limits) {
+        let subject = match (&*claim.names, &*claim.and, &claim.limits) {
             ([one], [], None) => one.to_string(),
             (_, _, None) => "one of its locks".to_owned(),
             ([], [], Some(_)) => "a permit of a limit".to_owned(),
             (_, _, Some(_)) => "one of its locks or limits".to_owned(),
         };
         let (holder, fence) = (safe_text(&by.holder), by.fence);
-        eprintln!("tenure: waiting for {what}, held by {holder} under fence {fence}");
+        eprintln!("tenure: waiting for {subject}, held by {holder} under fence {fence}");
     }
     pending().await
 }
@@ -199,8 +199,8 @@ fn connect(lock: &LockArgs, holder: &str) -> Result<Client, Exit> {
     let options = match (lock.grace, lock.claim.ttl) {
         (None, _) => options,
         (Some(_), Ttl::None) => {
-            let why = "--grace cannot be used with --ttl none";
-            return Err(Exit::usage(why));
+            let message = "--grace cannot be used with --ttl none";
+            return Err(Exit::usage(message));
         }
         (grace, Ttl::Lease(ttl)) => options.session(SessionOptions {
             ttl,
@@ -297,7 +297,7 @@ impl<'a> GuardedCommand<'a> {
 
     /// The reason why the command was asked to end. `late` is how much too late the timer fired.
     fn termination_reason(&self, late: Duration) -> String {
-        let why = if self.is_revoked() {
+        let reason = if self.is_revoked() {
             "an operator revoked the lock"
         } else if self.expires {
             "the time of --expires has passed"
@@ -306,15 +306,15 @@ impl<'a> GuardedCommand<'a> {
         } else {
             "no server answered in time, or the API key or its permission was removed"
         };
-        format!("{why}; the command was stopped before another client could get the lock")
+        format!("{reason}; the command was stopped before another client could get the lock")
     }
 
     /// Kills the command, since its lock is lost or may be.
-    async fn kill(&mut self, why: String) -> Exit {
+    async fn kill(&mut self, reason: String) -> Exit {
         let message = match &*self.supervisor.kill_command().await {
-            [] => why,
+            [] => reason,
             left => format!(
-                "{why}, AND {} STILL RUNS WITHOUT THE LOCK: this process may not end it. {SUDO_ADVICE}",
+                "{reason}, AND {} STILL RUNS WITHOUT THE LOCK: this process may not end it. {SUDO_ADVICE}",
                 join_with(left, ", ")
             ),
         };
@@ -351,7 +351,7 @@ async fn release(guard: Guard, client: Client, rest: Duration) -> Result<(), Exi
     };
     close_client(client).await; // also closes its session
     let lost = lost.map(|how| format!("the lock was lost before the command ended: {how}"));
-    lost.map_or(Ok(()), |why| Err(Exit::new(Code::Lost, why)))
+    lost.map_or(Ok(()), |reason| Err(Exit::new(Code::Lost, reason)))
 }
 
 const SUDO_ADVICE: &str = "Use `sudo tenure lock … -- CMD`, without sudo in CMD";

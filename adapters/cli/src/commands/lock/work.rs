@@ -203,8 +203,8 @@ async fn report_result(
             };
             let waits = matches!(result, CommandResult::Succeeded | CommandResult::Failed(_));
             if waits && clock::timeout(work.ttl, answered).await.is_none() {
-                let why = format!("no server got the result of item {id}: it may be repeated");
-                return Err(Exit::new(Code::Lost, why));
+                let message = format!("no server got the result of item {id}: it may be repeated");
+                return Err(Exit::new(Code::Lost, message));
             }
             None
         }
@@ -215,7 +215,7 @@ async fn report_result(
     };
     close_client(client).await;
     let lost = lost.map(|how| format!("item {id} was lost before the command ended: {how}"));
-    lost.map_or(Ok(()), |why| Err(Exit::new(Code::Lost, why)))
+    lost.map_or(Ok(()), |message| Err(Exit::new(Code::Lost, message)))
 }
 
 fn print_failure(item: &ItemView, status: Option<u8>, next: Option<Duration>) {

@@ -114,7 +114,7 @@ pub(crate) fn run(serve: &ServeArgs) -> Result<(), Exit> {
     check_ports_free(&dev)?;
     ensure_shared_key(&dev.data)?;
     let notifier = Notifier::start()?;
-    let (tell, news) = mpsc::channel(64);
+    let (sender, news) = mpsc::channel(64);
     let format = serve.log_format.to_possible_value();
     let format = format.expect("each format has a name");
     let log_format = ["--log-format", format.get_name()];
@@ -125,10 +125,10 @@ pub(crate) fn run(serve: &ServeArgs) -> Result<(), Exit> {
         let mut child = command.arg0("tenure").args(log_format).spawn()?;
         let (pid, stdin) = (child.id(), child.stdin.take());
         servers.push(StartedServer { pid, stdin });
-        let tell = tell.clone();
-        std::thread::spawn(move || forward_reports(member, child, &tell));
+        let sender = sender.clone();
+        std::thread::spawn(move || forward_reports(member, child, &sender));
     }
-    drop(tell);
+    drop(sender);
     print_unbuffered(&format_banner(&dev, &servers));
     block_on(monitor_servers(
         &dev,
@@ -151,17 +151,17 @@ fn check_ports_free(dev: &DevCluster) -> Result<(), Exit> {
 }
 
 /// Passes on the reports of a server until its process ends.
-fn forward_reports(member: u16, mut child: Child, tell: &mpsc::Sender<ServerReport>) {
+fn forward_reports(member: u16, mut child: Child, sender: &mpsc::Sender<ServerReport>) {
     if let Some(stdout) = child.stdout.take() {
         for line in BufReader::new(stdout).lines().map_while(Result::ok) {
-            if line == "leads" && tell.blocking_send(ServerReport::Leads(member)).is_err() {
+            if line == "leads" && sender.blocking_send(ServerReport::Leads(member)).is_err() {
                 break;
             }
         }
     }
     let code = child.wait().ok().and_then(|status| status.code());
     // This fails if the process is ending.
-    drop(tell.blocking_send(ServerReport::Gone(member, code)));
+    drop(sender.blocking_send(ServerReport::Gone(member, code)));
 }
 
 async fn monitor_servers(
@@ -173,15 +173,15 @@ async fn monitor_servers(
     let (mut leader, mut lost_at) = (None, None);
     let mut stop = StopSignals::listen()?;
     loop {
-        let told = select! { biased;
-            told = news.recv() => told,
+        let report = select! { biased;
+            report = news.recv() => report,
             () = stop.recv() => {
                 reporter.on_stopping();
                 stop_all(servers, &mut news).await;
                 return Ok(());
             }
         };
-        match told {
+        match report {
             Some(ServerReport::Leads(member)) if leader != Some(member) => {
                 print_unbuffered(&new_leader_message(dev, member, servers, lost_at.take()));
                 leader = Some(member);
@@ -294,11 +294,11 @@ mod tests {
                 count: 3,
                 tls,
             };
-            let wanted = format!(
+            let expected = format!(
                 "Server 2 (pid 7) has ended. Restart it:  \
                  tenure serve {options} --servers 3 --port 7600 --data dev --member 2\n"
             );
-            assert_eq!(server_ended_message(&dev, 2, 7), wanted);
+            assert_eq!(server_ended_message(&dev, 2, 7), expected);
             let servers = [StartedServer {
                 pid: 6,
                 stdin: None,
@@ -307,8 +307,8 @@ mod tests {
                 new_leader_message(&dev, 1, &servers, Some(HostTime::ZERO))
             });
             let line = line.expect("there is a runtime");
-            let wanted = format!("dashboard {scheme}://127.0.0.1:7600/ui\n");
-            assert!(line.ends_with(&wanted), "{line}");
+            let expected = format!("dashboard {scheme}://127.0.0.1:7600/ui\n");
+            assert!(line.ends_with(&expected), "{line}");
         }
     }
 }

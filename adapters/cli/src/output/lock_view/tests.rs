@@ -35,14 +35,14 @@ fn held_by(holders: Vec<HolderView>) -> LockView {
 #[test]
 fn each_of_many_holders_is_told_with_its_fence() {
     let view = held_by([17, 18].map(|fence| holder(fence, Mode::Shared)).into());
-    let told = [
+    let expected = [
         "db   shared   2 holders",
         "  held by   host-17   shared   fence 17   5 s ago",
         "  held by   host-18   shared   fence 18   5 s ago",
     ];
-    assert_eq!(format_lines(&view), told);
-    let told = ["db", "shared", "-", "0", "host-17 and 1 more"];
-    assert_eq!(to_row(&view), told);
+    assert_eq!(format_lines(&view), expected);
+    let expected = ["db", "shared", "-", "0", "host-17 and 1 more"];
+    assert_eq!(to_row(&view), expected);
 }
 
 #[test]
@@ -57,18 +57,18 @@ fn permits_are_added_up() {
 fn what_ends_with_a_lock_is_told_with_it() {
     let mut one = holder(17, Mode::Exclusive);
     one.others = vec![key("part/a"), key("part/c")];
-    let told = format_lines(&held_by(vec![one]));
-    assert_eq!(told[0], "db   exclusive   fence 17");
+    let lines = format_lines(&held_by(vec![one]));
+    assert_eq!(lines[0], "db   exclusive   fence 17");
     let others = "  with      part/a, part/c: one claim, whose locks end together";
-    assert_eq!(told[2], others);
+    assert_eq!(lines[2], others);
 }
 
 #[test]
 fn a_list_that_is_cut_off_says_so() {
     let holders = (1..).take(HOLDERS_SHOWN_MAX);
     let view = held_by(holders.map(|fence| holder(fence, Mode::Shared)).collect());
-    let told = format_lines(&view);
-    assert_eq!(told[0], "db   shared   100 or more holders");
+    let lines = format_lines(&view);
+    assert_eq!(lines[0], "db   shared   100 or more holders");
     let last = "  and perhaps more: only 100 are shown";
-    assert_eq!(told.last().map(String::as_str), Some(last));
+    assert_eq!(lines.last().map(String::as_str), Some(last));
 }

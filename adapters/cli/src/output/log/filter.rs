@@ -7,15 +7,15 @@ pub(super) const VARIABLE: &str = "TENURE_LOG";
 
 const LEVELS: [&str; 6] = ["off", "error", "warn", "info", "debug", "trace"];
 
-/// The filter for `said`, or for `default` if that is empty. A word that is no level is refused.
+/// The filter for `spec`, or for `default` if that is empty. A word that is no level is refused.
 /// The library would take it for the name of a module and silence all others.
-pub(super) fn parse(said: &str, default: &str) -> Result<EnvFilter, String> {
-    let refused = |error| format!("{VARIABLE}={said}: {error}");
+pub(super) fn parse(spec: &str, default: &str) -> Result<EnvFilter, String> {
+    let refused = |error| format!("{VARIABLE}={spec}: {error}");
     // A filter of spans contains commas and equals signs of its own.
-    if said.contains('[') {
-        return EnvFilter::try_new(trim_pasted(said)).map_err(|error| refused(error.to_string()));
+    if spec.contains('[') {
+        return EnvFilter::try_new(trim_pasted(spec)).map_err(|error| refused(error.to_string()));
     }
-    let words = trim_pasted(said).split(',').map(trim_pasted);
+    let words = trim_pasted(spec).split(',').map(trim_pasted);
     let words: Vec<String> = words
         .filter(|word| !word.is_empty())
         .map(normalize_level)
@@ -60,7 +60,7 @@ mod tests {
 
     #[test]
     fn a_level_is_understood_or_refused() {
-        for (said, filter) in [
+        for (spec, filter) in [
             ("", "warn"),
             (" ", "warn"),
             ("info", "info"),
@@ -72,20 +72,20 @@ mod tests {
             ("tenure_http", "tenure_http=trace"),
             ("off", "off"),
         ] {
-            let parsed = parse(said, "warn").map(|parsed| parsed.to_string());
-            assert_eq!(parsed.as_deref(), Ok(filter), "{said}");
+            let parsed = parse(spec, "warn").map(|parsed| parsed.to_string());
+            assert_eq!(parsed.as_deref(), Ok(filter), "{spec}");
         }
-        for said in [
+        for spec in [
             "verbose",
             "info;debug",
             "info debug",
             "tenure_http=loud",
             "7",
         ] {
-            let told = parse(said, "warn").expect_err(said);
+            let error = parse(spec, "warn").expect_err(spec);
             assert!(
-                told.starts_with("TENURE_LOG=") && told.contains("debug or trace"),
-                "{told}"
+                error.starts_with("TENURE_LOG=") && error.contains("debug or trace"),
+                "{error}"
             );
         }
     }

@@ -30,9 +30,9 @@ pub(super) fn blocks<const N: usize>(title: &str) -> [&'static str; N] {
 }
 
 /// A recipe with a shorter time or a smaller number.
-pub(super) fn substitute(recipe: &str, shown: &str, used: &str) -> String {
-    assert!(recipe.contains(shown), "no {shown} in {recipe}");
-    recipe.replace(shown, used)
+pub(super) fn substitute(recipe: &str, original: &str, used: &str) -> String {
+    assert!(recipe.contains(original), "no {original} in {recipe}");
+    recipe.replace(original, used)
 }
 
 /// A shell. Its process group ends with it.
@@ -118,8 +118,8 @@ impl RecipeRunner {
     }
 
     pub(super) fn show(&self, lock: &str) -> Value {
-        let shown = self.run(&format!("tenure show {lock} -o json"));
-        serde_json::from_str(&shown).expect("it is JSON")
+        let view = self.run(&format!("tenure show {lock} -o json"));
+        serde_json::from_str(&view).expect("it is JSON")
     }
 
     pub(super) fn wait_until_held(&self, lock: &str) {

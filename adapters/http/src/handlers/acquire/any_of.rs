@@ -117,8 +117,8 @@ pub(crate) fn first_candidate_index(
         Some(AnyOfStrategy::Random) => {
             let count = u64::try_from(locks.count()).unwrap_or(1);
             // The hasher has random keys, which is enough to spread the callers.
-            let drawn = RandomState::new().hash_one(count) % count;
-            Ok(u8::try_from(drawn).ok())
+            let random = RandomState::new().hash_one(count) % count;
+            Ok(u8::try_from(random).ok())
         }
     }
 }

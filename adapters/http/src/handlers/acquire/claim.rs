@@ -23,9 +23,9 @@ impl ClaimParams {
             return self.named_locks(key);
         };
         let permits = self.permits.take_if(|_| self.capacity.is_none());
-        let bad = |why: String| Problem::bad_value("limits", why);
+        let bad = |reason: String| Problem::bad_value("limits", reason);
         let limited = pairs.limited(permits.unwrap_or(1));
-        let limited = limited.map_err(|why| bad(why.to_string()))?;
+        let limited = limited.map_err(|reason| bad(reason.to_string()))?;
         if key.is_none() && self.all.is_none() {
             refuse_if(self.mode.is_some(), "mode", "only a lock has a mode")?;
             let detail = "the `max` of each limit is its capacity";
@@ -35,7 +35,7 @@ impl ClaimParams {
         let mut parts: Vec<Part> = self.named_locks(key)?.iter().cloned().collect();
         let (key, mode) = (limited, Mode::Shared);
         parts.push(Part { key, mode });
-        LockSet::new(parts).map_err(|why| bad(why.to_string()))
+        LockSet::new(parts).map_err(|reason| bad(reason.to_string()))
     }
 
     /// The locks that the claim names: `key`, one lock for each of its pairs, or several locks.
@@ -43,9 +43,9 @@ impl ClaimParams {
         match key {
             Some(key) if self.overlap == Some(true) && self.all.is_none() => {
                 let mode = resolve_mode(self.sharing())?;
-                let bad = |why: String| Problem::bad_value("overlap", why);
-                let each = key.each_pair().map_err(|why| bad(why.to_string()))?;
-                LockSet::alike(each, mode).map_err(|why| bad(why.to_string()))
+                let bad = |reason: String| Problem::bad_value("overlap", reason);
+                let each = key.each_pair().map_err(|reason| bad(reason.to_string()))?;
+                LockSet::alike(each, mode).map_err(|reason| bad(reason.to_string()))
             }
             key => build_lock_set(key, self.all.take(), self.sharing()),
         }

@@ -40,10 +40,10 @@ pub(crate) async fn acquire(
     acquire: Acquire,
     warnings: Vec<String>,
 ) -> HandlerResult {
-    let patience =
+    let timeout =
         Duration::from_millis(acquire.wait_ms).saturating_add(context.state().wait_margin);
     let mut call = context.start_call(RetryIdentity::None, ClientRequest::Acquire(acquire))?;
-    let ended = clock::timeout(patience, async {
+    let ended = clock::timeout(timeout, async {
         match context.await_first_answer(&mut call).await? {
             (Answer::Queued { ticket, .. } | Answer::Offered { ticket }, ..) => {
                 let _waits = context.count_as_waiting();
@@ -85,7 +85,7 @@ async fn renew_while_connected(context: Context, proof: Proof, lines: mpsc::Send
     let mut since = None;
     let certificate = context.certificate();
     loop {
-        let asked = clock::now();
+        let sent_at = clock::now();
         let renew = ClientRequest::Renew {
             proof: proof.clone(),
             ttl_ms: Some(TTL_MS),
@@ -99,7 +99,7 @@ async fn renew_while_connected(context: Context, proof: Proof, lines: mpsc::Send
         let pause = match renewed {
             Ok((Answer::Renewed { ttl_ms, .. }, _)) => {
                 until = lease_validity::valid_until(
-                    asked,
+                    sent_at,
                     Duration::from_millis(ttl_ms).saturating_sub(STOP_MARGIN),
                 );
                 drop(lines.try_send(HEARTBEAT_LINE));
@@ -148,14 +148,14 @@ async fn wait_for_end_event(
         one.claim == Claim::Grant(proof.fence) && ended.contains(&one.what)
     };
     loop {
-        let what = Watched::Locks(EventQuery {
+        let target = Watched::Locks(EventQuery {
             of: Scope::Lock(proof.key.clone()),
             after: *since,
             limit: PAGE_DEFAULT,
         });
         let wait_ms = TTL_MS;
         match context
-            .query_node(ClientRequest::Watch(Watch { what, wait_ms }))
+            .query_node(ClientRequest::Watch(Watch { what: target, wait_ms }))
             .await
         {
             Ok(Reply::Events { page, .. }) => {

@@ -36,7 +36,7 @@ impl Context {
         mut call: Call<'_>,
         first: AnswerWithToken,
         wait_ms: u64,
-        (is_kept, is_async): (bool, bool),
+        (is_retryable, is_async): (bool, bool),
         warnings: Vec<String>,
     ) -> HandlerResult {
         let (ticket, position, slot) = match first {
@@ -54,20 +54,20 @@ impl Context {
                     | Answer::Refused(Refusal::NoSuchTicket),
                     ..,
                 ) => Ok(lock_bodies::ticket_response(
-                    ticket, position, is_kept, slot,
+                    ticket, position, is_retryable, slot,
                 )),
                 ended => claim_result_response(self, ended, position, warnings),
             };
         }
         let _waits = self.count_as_waiting();
         // The log ends the wait (rule 32). If it does not, return the position.
-        let patience = Duration::from_millis(wait_ms).saturating_add(self.state().wait_margin);
-        match clock::timeout(patience, await_final_answer(&mut call, ticket)).await {
+        let timeout = Duration::from_millis(wait_ms).saturating_add(self.state().wait_margin);
+        match clock::timeout(timeout, await_final_answer(&mut call, ticket)).await {
             Some(ended) => claim_result_response(self, ended?, position, warnings),
             None => {
                 call.notify_caller_returns();
                 Ok(lock_bodies::ticket_response(
-                    ticket, position, is_kept, slot,
+                    ticket, position, is_retryable, slot,
                 ))
             }
         }

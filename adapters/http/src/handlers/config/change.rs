@@ -85,8 +85,8 @@ impl Context {
             by: by.unwrap_or_else(|| self.default_holder()),
             change,
         };
-        let ask = ClientRequest::Admin(Admin::Configure(configure));
-        match self.submit_change(client, ask).await? {
+        let request = ClientRequest::Admin(Admin::Configure(configure));
+        match self.submit_change(client, request).await? {
             (Answer::Configured { mark }, slot) => Ok((mark, slot)),
             (answer, slot) => Err(answer_to_problem(answer, slot)),
         }

@@ -26,7 +26,7 @@ pub(crate) async fn monitor_readiness(state: Arc<AppState>, report: OnReadiness)
     let context = context.expect("a request without a path names no lock");
     loop {
         let ready = check_readiness(&context).await;
-        let ready = ready.map(drop).map_err(|why| why.detail().to_owned());
+        let ready = ready.map(drop).map_err(|problem| problem.detail().to_owned());
         report(ready, config.current());
         select! { biased;
             runs = config.changed() => if !runs {

@@ -78,7 +78,7 @@ pub(super) fn parse_wait(text: &str) -> Result<ParsedDuration, String> {
 
 pub(super) fn parse_bounded<const MS_MAX: u64>(text: &str) -> Result<ParsedDuration, String> {
     check_range(
-        ParsedDuration::parse(text).map_err(|why| why.to_string())?,
+        ParsedDuration::parse(text).map_err(|error| error.to_string())?,
         0,
         MS_MAX,
     )

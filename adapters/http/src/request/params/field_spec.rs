@@ -123,9 +123,9 @@ impl FieldSpec {
         }
     }
 
-    /// The description of a parameter in the head. `place` says where it is.
-    pub(crate) fn openapi_parameter(&self, place: &str, is_needed: bool, is_shown: bool) -> Value {
-        let mut parameter = json!({"name": self.name, "in": place, "schema": self.schema()});
+    /// The description of a parameter in the head. `location` says where it is.
+    pub(crate) fn openapi_parameter(&self, location: &str, is_needed: bool, in_example: bool) -> Value {
+        let mut parameter = json!({"name": self.name, "in": location, "schema": self.schema()});
         parameter["description"] = parameter["schema"]["description"].take();
         if let Some(schema) = parameter["schema"].as_object_mut() {
             schema.remove("description");
@@ -133,7 +133,7 @@ impl FieldSpec {
         if is_needed {
             parameter["required"] = true.into();
         }
-        if is_shown {
+        if in_example {
             parameter["example"] = self.example();
         }
         parameter
@@ -173,7 +173,7 @@ impl<T> Parameter<T> {
                 parsed.ok_or_else(|| Problem::bad_value(label, expected))
             }
             FieldParser::Checked(parse) => {
-                parse(&value.require_text(label)?).map_err(|why| Problem::bad_value(label, why))
+                parse(&value.require_text(label)?).map_err(|reason| Problem::bad_value(label, reason))
             }
             FieldParser::By(read) => read(&self.field.with_name(label), value),
         }
@@ -182,7 +182,7 @@ impl<T> Parameter<T> {
     /// Reads a value into its place in a request, which has each field at most once.
     pub(crate) fn parse_into(
         &self,
-        place: &mut Option<T>,
+        target: &mut Option<T>,
         label: Option<&'static str>,
         value: RawField<'_>,
     ) -> Result<(), Problem> {
@@ -193,7 +193,7 @@ impl<T> Parameter<T> {
             _ => value,
         };
         let name = self.field.name;
-        match place.replace(self.parse(label.unwrap_or(name), value)?) {
+        match target.replace(self.parse(label.unwrap_or(name), value)?) {
             Some(_) => Err(Problem::duplicate_field(name)),
             None => Ok(()),
         }

@@ -23,7 +23,7 @@ pub(super) fn parse_lock_list(field: &FieldSpec, value: RawField<'_>) -> Result<
         .into_iter()
         .map(|json| parse_lock_entry(field, json))
         .collect();
-    LockSet::new(parts?).map_err(|why| Problem::bad_value("all", why.to_string()))
+    LockSet::new(parts?).map_err(|error| Problem::bad_value("all", error.to_string()))
 }
 
 fn parse_lock_entry(field: &FieldSpec, json: &RawValue) -> Result<Part, Problem> {

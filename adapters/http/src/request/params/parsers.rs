@@ -29,7 +29,7 @@ pub(super) fn parse_pairs(field: &FieldSpec, value: RawField<'_>) -> Result<Key,
     if let Some(json) = value.as_structured() {
         return keys::parse_json_pairs(name, json);
     }
-    let wrong = |why| Problem::bad_value(name, format!("{why}. Example: repo=web,user=ann"));
+    let wrong = |error| Problem::bad_value(name, format!("{error}. Example: repo=web,user=ann"));
     Key::from_pair_list(&value.require_text(name)?).map_err(wrong)
 }
 
@@ -46,7 +46,7 @@ pub(super) fn parse_group(field: &FieldSpec, value: RawField<'_>) -> Result<Grou
     if let Some(json) = value.as_structured() {
         return keys::parse_json_group(name, json);
     }
-    let wrong = |why| Problem::bad_value(name, format!("{why}. Example: user,kind=build"));
+    let wrong = |error| Problem::bad_value(name, format!("{error}. Example: user,kind=build"));
     Group::from_text(&value.require_text(name)?).map_err(wrong)
 }
 
@@ -232,12 +232,12 @@ pub(super) fn parse_member(field: &FieldSpec, value: RawField<'_>) -> Result<Nod
 /// Labels or taints.
 pub(super) fn parse_tags(field: &FieldSpec, value: RawField<'_>) -> Result<Tags, Problem> {
     let tags = Tags::from_text(&pairs_as_text(field, value)?);
-    tags.map_err(|why| Problem::bad_value(field.name(), format!("{why}. Example: team=db")))
+    tags.map_err(|error| Problem::bad_value(field.name(), format!("{error}. Example: team=db")))
 }
 
 pub(super) fn parse_selector(field: &FieldSpec, value: RawField<'_>) -> Result<Selector, Problem> {
     let selector = Selector::parse(&pairs_as_text(field, value)?);
-    selector.map_err(|why| Problem::bad_value(field.name(), why.to_string()))
+    selector.map_err(|error| Problem::bad_value(field.name(), error.to_string()))
 }
 
 /// The selector of a list with the fields `selector` and `reserved`. Released programs expect no

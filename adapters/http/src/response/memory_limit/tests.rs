@@ -19,8 +19,8 @@ async fn request_answer(
 }
 
 /// The answer, if it need not wait.
-async fn poll_once(mut asked: Pin<&mut impl Future<Output = HandlerResult>>) -> Option<Response> {
-    match poll_fn(|context| Poll::Ready(asked.as_mut().poll(context))).await {
+async fn poll_once(mut handler: Pin<&mut impl Future<Output = HandlerResult>>) -> Option<Response> {
+    match poll_fn(|context| Poll::Ready(handler.as_mut().poll(context))).await {
         Poll::Ready(answer) => Some(answer.expect("it is not refused")),
         Poll::Pending => None,
     }

@@ -137,9 +137,9 @@ fn selector(text: &str) -> Option<Selector> {
     Some(Selector::parse(text).expect("it is a selector"))
 }
 
-fn explain(ask: ClientRequest) -> ClientRequest {
-    let (ask, is_stale) = (Box::new(ask), false);
-    ClientRequest::Explain { ask, is_stale }
+fn explain(inner: ClientRequest) -> ClientRequest {
+    let (inner, is_stale) = (Box::new(inner), false);
+    ClientRequest::Explain { ask: inner, is_stale }
 }
 
 /// A worker that may have none of the channels of the large state.
@@ -176,17 +176,17 @@ const fn has_failed(reply: &Reply) -> bool {
 
 impl Sender<'_> {
     /// The requests, whose command counts as sent.
-    fn requests(&mut self, ask: impl Fn(usize) -> ClientRequest) -> Vec<Request> {
+    fn requests(&mut self, build: impl Fn(usize) -> ClientRequest) -> Vec<Request> {
         let (mut bytes, id) = (BytesMut::new(), RequestId::new(1));
-        ClientConnection::default().write_request(id, &RetryIdentity::None, &ask(0), &mut bytes);
+        ClientConnection::default().write_request(id, &RetryIdentity::None, &build(0), &mut bytes);
         let number = bytes.last_chunk().expect("a request ends with its command");
         self.sent.insert(u16::from_be_bytes(*number));
-        (0..self.count).map(ask).map(request).collect()
+        (0..self.count).map(build).map(request).collect()
     }
 
     /// Sends requests that concern a few records each, and must succeed.
-    fn request(&mut self, name: &str, ask: impl Fn(usize) -> ClientRequest) -> Vec<Reply> {
-        let requests = self.requests(ask);
+    fn request(&mut self, name: &str, build: impl Fn(usize) -> ClientRequest) -> Vec<Reply> {
+        let requests = self.requests(build);
         self.request_all(name, requests)
     }
 
@@ -199,8 +199,8 @@ impl Sender<'_> {
     }
 
     /// Sends requests that may take long. A single one must succeed, and a crowd goes away.
-    fn search(&mut self, name: &str, cost: Cost, ask: impl Fn(usize) -> ClientRequest) {
-        let requests = self.requests(ask);
+    fn search(&mut self, name: &str, cost: Cost, build: impl Fn(usize) -> ClientRequest) {
+        let requests = self.requests(build);
         if self.count == 1 {
             let replies = self.large.rig.request_all(requests);
             assert!(!has_failed(&replies[0]), "{name}: {replies:?}");
@@ -211,8 +211,8 @@ impl Sender<'_> {
     }
 
     /// Sends requests that stay open.
-    fn open(&mut self, name: &str, cost: Cost, ask: impl Fn(usize) -> ClientRequest) -> Vec<Tag> {
-        let requests = self.requests(ask);
+    fn open(&mut self, name: &str, cost: Cost, build: impl Fn(usize) -> ClientRequest) -> Vec<Tag> {
+        let requests = self.requests(build);
         let tags = self.large.rig.send(requests);
         self.large.rig.check(name, cost, self.count);
         tags
@@ -475,7 +475,7 @@ impl Sender<'_> {
     /// Watchers wait, while a crowd causes other events. Then all get theirs at once.
     fn watches(&mut self) {
         let (count, wait_ms) = (self.count, LONG_MS);
-        let watch = |what| ClientRequest::Watch(Watch { what, wait_ms });
+        let watch = |watched| ClientRequest::Watch(Watch { what: watched, wait_ms });
         let rare = format!("{{rare={count}u32}}");
         let scopes = [Scope::Lock(key(&rare)), rare_locks()];
         let [of_one, of_many] = scopes.map(|of| {
@@ -501,8 +501,8 @@ impl Sender<'_> {
         for reply in rig.replies_to(&[of_one, of_many, of_queue].concat()) {
             let has_news = match &reply {
                 Reply::Events { page, .. } => page.transitions.len() == 1,
-                Reply::Position { place, .. } => {
-                    place.as_ref().is_some_and(|it| it.position < position)
+                Reply::Position { place: cursor, .. } => {
+                    cursor.as_ref().is_some_and(|it| it.position < position)
                 }
                 _ => false,
             };

@@ -192,10 +192,10 @@ async fn call(world: &World, known: &mut Placeholders, line: &str) -> Result<&'s
 }
 
 pub(super) fn send_all(large: &Arc<Mutex<LargeState>>) {
-    let asked = Arc::<Mutex<Vec<Request>>>::default();
+    let requests = Arc::<Mutex<Vec<Request>>>::default();
     let relay = Relay {
         large: Arc::clone(large),
-        asked: Arc::clone(&asked),
+        asked: Arc::clone(&requests),
     };
     let (mut known, mut called) = (Placeholders::default(), BTreeSet::new());
     known
@@ -216,7 +216,7 @@ pub(super) fn send_all(large: &Arc<Mutex<LargeState>>) {
                 Err(fault) => rig.add_fault(fault),
             }
             rig.check(line, cost, 1);
-            for request in lock(&asked).drain(..) {
+            for request in lock(&requests).drain(..) {
                 rig.send_and_abandon(vec![request; CROWD]);
             }
             rig.check(line, cost, CROWD);

@@ -46,7 +46,7 @@ pub(super) fn key(text: &str) -> Key {
     Key::from_text(text).expect("it is a key")
 }
 
-pub(super) fn request(ask: ClientRequest) -> Request {
+pub(super) fn request(request: ClientRequest) -> Request {
     Request {
         zone: ZoneId::default(),
         principal: Principal::Local,
@@ -56,7 +56,7 @@ pub(super) fn request(ask: ClientRequest) -> Request {
         from: None,
         claimant: None,
         timing: RequestTiming::default(),
-        ask,
+        ask: request,
     }
 }
 
@@ -165,8 +165,8 @@ impl Rig {
         replies.pop().expect("there is one")
     }
 
-    pub(super) fn fill(&mut self, count: usize, ask: impl Fn(usize) -> ClientRequest) -> Reply {
-        self.fill_by((count, CROWD), |n| request(ask(n)))
+    pub(super) fn fill(&mut self, count: usize, build: impl Fn(usize) -> ClientRequest) -> Reply {
+        self.fill_by((count, CROWD), |n| request(build(n)))
     }
 
     pub(super) fn configure(&mut self, change: &Change) {
@@ -186,10 +186,10 @@ impl Rig {
                 seq: RequestSeq::new(n as u64 + 1),
                 done_through: RequestSeq::new((n - n % BATCH) as u64),
             };
-            let ask = ClientRequest::Acquire(Acquire::of(parts, Lifetime::Session));
+            let claim = ClientRequest::Acquire(Acquire::of(parts, Lifetime::Session));
             Request {
                 client,
-                ..request(ask)
+                ..request(claim)
             }
         });
     }
@@ -252,10 +252,10 @@ fn add_user(user: &str, verb: Verb, locks: &str) -> Change {
     }
 }
 
-pub(super) fn request_as(user: &str, ask: ClientRequest) -> Request {
+pub(super) fn request_as(user: &str, body: ClientRequest) -> Request {
     Request {
         principal: Principal::Key(KeyHash::of(user)),
-        ..request(ask)
+        ..request(body)
     }
 }
 

@@ -95,36 +95,36 @@ impl CompanyCa {
 }
 
 /// The identity that a server assigns to the owner of this certificate.
-fn user(pair: &Pair, given: &OperatorCerts) -> AuthenticatedUser {
-    let met = block_on(async {
+fn user(pair: &Pair, certs: &OperatorCerts) -> AuthenticatedUser {
+    let user = block_on(async {
         let ours = authority(1);
         let (certificate, key) = (pair.certificate.pem(), pair.key.serialize_pem());
         let connector =
             Connector::certified(ours.signing_id(), certificate.as_bytes(), key.as_bytes());
         let dialer = Dialer::with(connector.expect("they match"), OnLoopback::Tls);
-        let (taken, _) = connect_pair(listen_with(&ours, given, Port::Http).await, dialer).await;
+        let (taken, _) = connect_pair(listen_with(&ours, certs, Port::Http).await, dialer).await;
         taken.expect("it is let in").peer_identity().user()
     });
-    met.expect("there is a runtime")
+    user.expect("there is a runtime")
 }
 
 #[test]
 fn a_client_certificate_names_a_user_while_an_authority_is_believed() {
     let (ours, theirs) = (CompanyCa::new("ours"), CompanyCa::new("theirs"));
-    let given = OperatorCerts::default();
+    let certs = OperatorCerts::default();
     let web = ours.sign(|_| {});
     let refused = |user| match user {
-        AuthenticatedUser::Refused(why) => why.to_string(),
+        AuthenticatedUser::Refused(reason) => reason.to_string(),
         user => panic!("{user:?}"),
     };
     assert_eq!(
-        refused(user(&web, &given)),
+        refused(user(&web, &certs)),
         "no configured CA signed the certificate of web"
     );
-    given
+    certs
         .trust_client_cas(ours.pem.as_bytes(), b"")
         .expect("it is one");
-    assert_eq!(user(&web, &given), AuthenticatedUser::Certified("cert:web"));
+    assert_eq!(user(&web, &certs), AuthenticatedUser::Certified("cert:web"));
     let spiffe = "spiffe://prod/ns/web/sa/cart";
     let cart = ours.sign(|params| {
         let uri = spiffe.try_into().expect("it is ASCII");
@@ -134,23 +134,23 @@ fn a_client_certificate_names_a_user_while_an_authority_is_believed() {
         ];
     });
     assert_eq!(
-        user(&cart, &given),
+        user(&cart, &certs),
         AuthenticatedUser::Certified("cert:spiffe://prod/ns/web/sa/cart")
     );
     let stranger = theirs.sign(|_| {});
-    assert!(refused(user(&stranger, &given)).contains("no configured CA"));
+    assert!(refused(user(&stranger, &certs)).contains("no configured CA"));
     let old = ours.sign(|params| params.not_after = date_time_ymd(2020, 1, 1));
-    assert!(refused(user(&old, &given)).starts_with("the certificate of web expired "));
+    assert!(refused(user(&old, &certs)).starts_with("the certificate of web expired "));
     let server = ours.sign(|params| {
         params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
     });
-    assert!(refused(user(&server, &given)).contains("extended key usage clientAuth"));
+    assert!(refused(user(&server, &certs)).contains("extended key usage clientAuth"));
     let revoked = ours.revoked();
-    given
+    certs
         .trust_client_cas(ours.pem.as_bytes(), revoked.as_bytes())
         .expect("it is a list");
     assert_eq!(
-        refused(user(&web, &given)),
+        refused(user(&web, &certs)),
         "the certificate of web is revoked"
     );
 }
@@ -158,10 +158,10 @@ fn a_client_certificate_names_a_user_while_an_authority_is_believed() {
 #[test]
 fn what_a_certificate_is_worth_changes_while_its_connection_lasts() {
     let ours = CompanyCa::new("ours");
-    let given = OperatorCerts::default();
+    let certs = OperatorCerts::default();
     let believe = |revoked: &str| {
-        let believed = given.trust_client_cas(ours.pem.as_bytes(), revoked.as_bytes());
-        believed.expect("they are files");
+        let trusted = certs.trust_client_cas(ours.pem.as_bytes(), revoked.as_bytes());
+        trusted.expect("they are files");
     };
     believe("");
     // The certificate has ended since the handshake, which does not end the connection.
@@ -171,7 +171,7 @@ fn what_a_certificate_is_worth_changes_while_its_connection_lasts() {
     let chain = [web.certificate.der().clone()];
     let checker = CertificateChecker {
         authorities: authority(1),
-        given: given.clone(),
+        given: certs.clone(),
     };
     let caller = PeerIdentity::from_chain(Some(&chain), handshake, &checker);
     assert_eq!(caller.user(), AuthenticatedUser::Certified("cert:web"));
@@ -181,7 +181,7 @@ fn what_a_certificate_is_worth_changes_while_its_connection_lasts() {
     assert!(matches!(caller.user(), AuthenticatedUser::Refused(_)));
     believe("");
     assert_eq!(caller.user(), AuthenticatedUser::Certified("cert:web"));
-    given
+    certs
         .trust_client_cas(b"", b"")
         .expect("nothing is believed");
     assert!(matches!(caller.user(), AuthenticatedUser::Refused(_)));
@@ -191,7 +191,7 @@ fn what_a_certificate_is_worth_changes_while_its_connection_lasts() {
 #[test]
 fn a_certificate_ends_soon_in_its_last_quarter_or_month() {
     let ours = CompanyCa::new("ours");
-    let given = OperatorCerts::default();
+    let certs = OperatorCerts::default();
     let hours = |hours: u64| Duration::from_secs(hours * 3_600);
     let now = date_time_ymd(1970, 1, 1) + clock::since_1970();
     for (valid, left, is_soon) in [
@@ -205,9 +205,9 @@ fn a_certificate_ends_soon_in_its_last_quarter_or_month() {
             params.not_before = params.not_after - hours(valid);
         });
         let (certificate, key) = (pair.certificate.pem(), pair.key.serialize_pem());
-        let served = given.set_server_cert(certificate.as_bytes(), key.as_bytes());
+        let served = certs.set_server_cert(certificate.as_bytes(), key.as_bytes());
         served.expect("they match");
-        let soon = given.time_left_if_expiring();
+        let soon = certs.time_left_if_expiring();
         assert_eq!(soon.is_some(), is_soon, "{left} of {valid} hours");
         assert!(soon.is_none_or(|soon| soon <= hours(left)));
     }
@@ -217,33 +217,33 @@ fn a_certificate_ends_soon_in_its_last_quarter_or_month() {
 fn a_pair_is_served_only_if_it_matches() {
     let ours = CompanyCa::new("ours");
     let (first, second) = (ours.sign(|_| {}), ours.sign(|_| {}));
-    let given = OperatorCerts::default();
+    let certs = OperatorCerts::default();
     let (certificate, key) = (first.certificate.pem(), first.key.serialize_pem());
-    given
+    certs
         .set_server_cert(certificate.as_bytes(), key.as_bytes())
         .expect("they match");
-    let served = given.server_cert().expect("it is served");
-    assert!(given.expires_at().expect("it ends") > clock::since_1970());
+    let served = certs.server_cert().expect("it is served");
+    assert!(certs.expires_at().expect("it ends") > clock::since_1970());
     let other = second.key.serialize_pem();
     let cases: [(&str, &str, CertError); 3] = [
         (&certificate, &other, CertError::NoPair),
         (&certificate, &certificate, CertError::NoKey),
         ("", &key, CertError::NoCertificate),
     ];
-    for (certificate, key, wanted) in cases {
-        let refused = given.set_server_cert(certificate.as_bytes(), key.as_bytes());
-        assert_eq!(refused, Err(wanted));
+    for (certificate, key, expected) in cases {
+        let refused = certs.set_server_cert(certificate.as_bytes(), key.as_bytes());
+        assert_eq!(refused, Err(expected));
         assert!(Arc::ptr_eq(
-            &given.server_cert().expect("the old one stays"),
+            &certs.server_cert().expect("the old one stays"),
             &served
         ));
     }
     assert_eq!(
-        given.trust_client_cas(b"nothing", b""),
+        certs.trust_client_cas(b"nothing", b""),
         Err(CertError::NoCertificate)
     );
     assert_eq!(
-        given.trust_client_cas(b"", b"nothing"),
+        certs.trust_client_cas(b"", b"nothing"),
         Err(CertError::NoList)
     );
 }

@@ -68,7 +68,7 @@ impl Endpoint {
     pub(super) async fn post(&self, json: &str) -> Result<(), String> {
         let token = read_token(&self.webhook).map_err(|error| error.to_string())?;
         let url = self.webhook.url();
-        let ask = HttpRequest {
+        let request = HttpRequest {
             method: "POST",
             api_key: token.as_deref(),
             ..HttpRequest::get(url.target())
@@ -76,7 +76,7 @@ impl Endpoint {
         let posted = async {
             let address = url.address().to_string();
             let stream = self.dialer.dial(&address, ATTEMPT_TIMEOUT).await?;
-            post_json(stream, url.authority(), &ask, json).await
+            post_json(stream, url.authority(), &request, json).await
         };
         match clock::timeout(ATTEMPT_TIMEOUT, posted).await {
             Some(Ok(200..300)) => Ok(()),

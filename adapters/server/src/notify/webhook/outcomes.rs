@@ -55,9 +55,9 @@ impl WebhookOutcomes {
                 self.is_failing = false;
             }
             Ok(()) => {}
-            Err(why) if self.warned_at.is_none_or(|at| now.since(at) >= WARN_EVERY) => {
+            Err(reason) if self.warned_at.is_none_or(|at| now.since(at) >= WARN_EVERY) => {
                 let untold = std::mem::take(&mut self.untold);
-                tracing::warn!(%receiver, untold, "the webhook can't be notified: {why}");
+                tracing::warn!(%receiver, untold, "the webhook can't be notified: {reason}");
                 (self.warned_at, self.is_failing) = (Some(now), true);
             }
             Err(_) => self.untold += 1,

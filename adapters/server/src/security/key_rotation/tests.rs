@@ -116,8 +116,8 @@ fn a_file_from_an_earlier_step_changes_nothing() {
         let (mut rotation, _keyrings) = first_of(2, folder.path(), &used, &sender);
         std::fs::write(&file, token_key::to_file_text(older)).expect("there is room");
         for _ in 0..3 {
-            let looked = block_on(rotation.reload()).expect("there is a runtime");
-            looked.expect("the node runs");
+            let reloaded = block_on(rotation.reload()).expect("there is a runtime");
+            reloaded.expect("the node runs");
         }
         assert_eq!(rotation.secrets, used);
         assert!(rotation.complaint.contains("is older than"));
@@ -140,8 +140,8 @@ fn new_api_keys_and_counts_wait_until_all_servers_sign_by_the_new_key() {
         });
         assert_eq!(is_counted.expect("there is a runtime"), named == NEW);
         let authorities = Authorities::from_secrets(&Secrets::new(named)).expect("the key is good");
-        let told = keyrings.0.borrow().authority.to_string();
-        assert_eq!(told, authorities.signing_id().to_string());
+        let published = keyrings.0.borrow().authority.to_string();
+        assert_eq!(published, authorities.signing_id().to_string());
     }
 }
 
@@ -150,7 +150,7 @@ fn new_api_keys_and_counts_wait_until_all_servers_sign_by_the_new_key() {
 fn a_server_that_joins_hears_no_token_key_while_there_are_two() {
     let folder = tempfile::tempdir().expect("there is room");
     let (sender, _inbox) = NodeSender::new();
-    for (secrets, is_told) in [
+    for (secrets, has_token_key) in [
         (Secrets::new(OLD), true),
         (added(), false),
         (swapped(), false),
@@ -159,6 +159,6 @@ fn a_server_that_joins_hears_no_token_key_while_there_are_two() {
         let (_rotation, keyrings) = first_of(1, folder.path(), &secrets, &sender);
         let cluster = keyrings.0.borrow().cluster.clone();
         let cluster = cluster.expect("it speaks TLS");
-        assert_eq!(cluster.token_key.is_some(), is_told);
+        assert_eq!(cluster.token_key.is_some(), has_token_key);
     }
 }

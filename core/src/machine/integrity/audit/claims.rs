@@ -160,9 +160,9 @@ impl Machine {
             }
             let has_key = self.visible_keys_held(grant).next().is_some();
             ensure(has_key, "a claim has a key")?;
-            let given = self.zones.get(&grant.zone).map(|zone| zone.fence);
+            let highest = self.zones.get(&grant.zone).map(|zone| zone.fence);
             ensure(
-                Some(grant.fence) <= given,
+                Some(grant.fence) <= highest,
                 "no fence is above the zone's counter",
             )?;
             let is_static = matches!(grant.expiry(), Some(Expiry::Static { .. }));
@@ -171,9 +171,9 @@ impl Machine {
                 is_static || lives_on == (grant.deadline() == ClusterTime::MAX),
                 "a lease ends, and so does a lock delay; a session's grant has a deadline of its own only if it is wanted back",
             )?;
-            if let GrantState::Told(told) = &grant.state {
+            if let GrantState::Told(delivery) = &grant.state {
                 ensure(
-                    told.requests.is_empty() == (grant.deadline() < ClusterTime::MAX),
+                    delivery.requests.is_empty() == (grant.deadline() < ClusterTime::MAX),
                     "a static grant ends early if no client can know of it",
                 )?;
             }
@@ -208,9 +208,9 @@ impl Machine {
 
     /// Checks that keep-alives report every revoked grant of a session.
     fn audit_revoked(&self, grant: &Grant) -> AuditResult {
-        let is_told = |at| self.sessions.at(at).taken.contains(&grant.fence);
+        let is_reported = |at| self.sessions.at(at).taken.contains(&grant.fence);
         ensure(
-            grant.revoked_until().is_none() || grant.session().is_none_or(is_told),
+            grant.revoked_until().is_none() || grant.session().is_none_or(is_reported),
             "a session is told of what it is to give back",
         )
     }
@@ -242,8 +242,8 @@ impl Machine {
         }
         let sessions = self.sessions.iter();
         let answers = sessions.flat_map(|(_, session)| &session.answers);
-        let told = answers.filter(|answer| matches!(answer.outcome, RequestOutcome::Waits(_)));
-        ensure(told.count() == waits, "a retry finds a ticket that waits")?;
+        let waiting = answers.filter(|answer| matches!(answer.outcome, RequestOutcome::Waits(_)));
+        ensure(waiting.count() == waits, "a retry finds a ticket that waits")?;
         let listed = self.tickets.iter();
         let listed = listed
             .map(|(at, _)| self.wanted_key_count(at))
@@ -278,7 +278,7 @@ impl Machine {
             life == Lifetime::Session || !reentrant,
             "only a lock that lives with its session is re-entrant",
         )?;
-        let mut shares = self.wanted_locks(ticket).map(|wanted| wanted.packed_mode);
+        let mut shares = self.wanted_locks(ticket).map(|claimed| claimed.packed_mode);
         ensure(
             !reentrant || shares.all(|packed_mode| packed_mode.permits().is_none()),
             "permits are never re-entrant",

@@ -52,16 +52,16 @@ impl Machine {
     }
 
     pub(super) fn audit_requested_locks(&self, ticket: &Ticket) -> AuditResult {
-        let Some(asked) = ticket.requested_locks() else {
+        let Some(requested) = ticket.requested_locks() else {
             let is_plain = |key| KeyKind::of(key) == KeyKind::Plain;
             let are_plain = self.keys_requested(ticket).all(is_plain);
             return ensure(are_plain, "only indirect claims wait for limits and items");
         };
-        let is_sound = asked.indirect().is_some_and(|own| match own.key.permits() {
+        let is_sound = requested.indirect().is_some_and(|own| match own.key.permits() {
             Some(_) => own.mode == Mode::Shared && own.key.kind() == KeyKind::Limited,
             None => own.mode == Mode::Exclusive && WorkerRequest::from_key(&own.key).is_some(),
         });
-        let others = asked.iter().filter(|it| it.key.kind() != KeyKind::Plain);
+        let others = requested.iter().filter(|it| it.key.kind() != KeyKind::Plain);
         let is_plain = !ticket.wants_any() && !ticket.is_reentrant();
         let is_sound = is_sound && is_plain && others.count() == 1;
         ensure(
@@ -71,14 +71,14 @@ impl Machine {
         let entries = self.wanted_locks(ticket);
         let entries: Vec<&[u8]> = entries.map(|it| &*self.locks.at(it.lock).key).collect();
         let mut visible = entries.iter().copied().filter(|key| !is_counter(key));
-        let is_asked = |key: &[u8]| asked.iter().any(|part| part.key.as_bytes() == key);
+        let is_requested = |key: &[u8]| requested.iter().any(|part| part.key.as_bytes() == key);
         let is_ready = |channel| {
             let first = self.items.first_in_channel(ticket.zone, channel);
             first.is_some_and(|at| self.items.at(at).state == ItemState::Waiting)
         };
-        let is_placed = match (ticket.offered, asked.is_for_item()) {
-            (false, _) => entries.len() == 1 && visible.all(is_asked),
-            (true, false) => visible.clone().count() == asked.count() && visible.all(is_asked),
+        let is_placed = match (ticket.offered, requested.is_for_item()) {
+            (false, _) => entries.len() == 1 && visible.all(is_requested),
+            (true, false) => visible.clone().count() == requested.count() && visible.all(is_requested),
             (true, true) => visible.next().is_some_and(is_ready) && visible.next().is_none(),
         };
         ensure(

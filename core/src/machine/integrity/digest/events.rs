@@ -93,8 +93,8 @@ impl DigestInput<'_> {
 }
 
 /// The number of a reason in digests.
-pub(in crate::machine) const fn conflict_code(why: ChangeConflict) -> u8 {
-    match why {
+pub(in crate::machine) const fn conflict_code(conflict: ChangeConflict) -> u8 {
+    match conflict {
         ChangeConflict::Malformed => 1,
         ChangeConflict::NoSuchMember => 2,
         ChangeConflict::MembersMin => 3,

@@ -84,9 +84,9 @@ impl WorkQueue {
     /// The groups that may have at least this room.
     pub(crate) fn groups_with_availability(
         &self,
-        room: LockAvailability,
+        availability: LockAvailability,
     ) -> impl Iterator<Item = Ref<ChannelGroup>> {
-        let all = self.groups_by_room.range((room, 0)..);
+        let all = self.groups_by_room.range((availability, 0)..);
         all.filter_map(|(_, slot)| Ref::from_raw(*slot))
     }
 }
@@ -116,7 +116,7 @@ impl Items {
     }
 
     /// Lets the channel of this next item wait at a lock, which has this room.
-    pub(crate) fn park_channel(&mut self, at: Ref<Item>, blocker: &Key, room: LockAvailability) {
+    pub(crate) fn park_channel(&mut self, at: Ref<Item>, blocker: &Key, availability: LockAvailability) {
         let item = self.table.at(at);
         let queue = self.queues.get(item.zone, item.channel.queue());
         let known = queue.and_then(|queue| queue.groups.get(blocker)).copied();
@@ -125,11 +125,11 @@ impl Items {
                 zone: item.zone,
                 queue: item.channel.queue().into(),
                 blocker: blocker.clone(),
-                room,
+                room: availability,
             })
         });
         match known {
-            Some(known) => self.set_availability(known, room),
+            Some(known) => self.set_availability(known, availability),
             None => self.index_group(group),
         }
         self.update_marks(at, |marks| marks.group = Some(group));
@@ -145,10 +145,10 @@ impl Items {
         Some(oldest)
     }
 
-    pub(crate) fn set_availability(&mut self, at: Ref<ChannelGroup>, room: LockAvailability) {
-        if self.groups.at(at).room != room {
+    pub(crate) fn set_availability(&mut self, at: Ref<ChannelGroup>, availability: LockAvailability) {
+        if self.groups.at(at).room != availability {
             self.unindex_group(at);
-            self.groups.at_mut(at).room = room;
+            self.groups.at_mut(at).room = availability;
             self.index_group(at);
         }
     }

@@ -181,12 +181,12 @@ fn add_conversions(world: &mut World, mut mine: impl FnMut() -> RetryIdentity) {
         grant.fence
     };
     let [one, two] = [read("converted"), read("converted")];
-    let [kept, goes] = [read("upgraded"), read("upgraded")];
+    let [upgrading, goes] = [read("upgraded"), read("upgraded")];
     world.queued(key(13), conversion("converted", one, Exclusive));
     world.execute(key(14), conversion("converted", one, Mode::Null));
     world.execute(key(15), conversion("converted", two, Exclusive));
-    world.execute(mine(), conversion("upgraded", kept, Shared));
-    world.queued(RetryIdentity::None, conversion("upgraded", kept, Exclusive));
+    world.execute(mine(), conversion("upgraded", upgrading, Shared));
+    world.queued(RetryIdentity::None, conversion("upgraded", upgrading, Exclusive));
     world.execute_with_events(RetryIdentity::None, release("upgraded", goes));
     add_self_deadlock(world);
 }

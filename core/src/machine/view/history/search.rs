@@ -53,7 +53,7 @@ impl EventSearch {
         let history = machine.history(self.zone);
         let forgotten = history.map_or(machine.histories.since, ZoneHistory::last_forgotten);
         let (history, end) = (history.unwrap_or(&none), self.end);
-        let Some(asked) = self.after else {
+        let Some(after) = self.after else {
             let earlier = match self.visited {
                 Some(visited) => history.heads.partition_point(|head| head.moment < visited),
                 None => history.heads.partition_point(|head| head.moment <= end),
@@ -65,7 +65,7 @@ impl EventSearch {
             self.is_cut = EventId::default() < forgotten && !is_full;
             return Poll::Ready(self.build_page(end));
         };
-        let from = self.visited.unwrap_or(asked);
+        let from = self.visited.unwrap_or(after);
         let has_gap = from < forgotten;
         // A page has no gap between its events. The next page reports it.
         let goes_on = has_gap && !self.found.is_empty() || {
@@ -76,7 +76,7 @@ impl EventSearch {
             ready!(self.collect_events((history, heads), (is_meant, passes), budget))
         };
         let last = self.found.last().map(|event| event.moment);
-        let upto = last.filter(|_| goes_on).unwrap_or(end).max(asked);
+        let upto = last.filter(|_| goes_on).unwrap_or(end).max(after);
         Poll::Ready(self.build_page(upto))
     }
 
@@ -92,8 +92,8 @@ impl EventSearch {
             budget.charge_passes(key, passes);
             if is_meant(key) {
                 self.bytes += head.text_len();
-                let has_room = self.found.len() < self.limit && self.bytes <= HISTORY_ANSWER_BYTES;
-                if !has_room && !self.found.is_empty() {
+                let fits = self.found.len() < self.limit && self.bytes <= HISTORY_ANSWER_BYTES;
+                if !fits && !self.found.is_empty() {
                     return Poll::Ready(true);
                 }
                 budget.charge_row(head.text_len());

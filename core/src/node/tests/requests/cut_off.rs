@@ -49,9 +49,9 @@ fn hold(world: &mut World, parts: LockSet) -> Proof {
     proof(&grant(world, tag))
 }
 
-fn watch(what: Watched) -> ClientRequest {
+fn watch(target: Watched) -> ClientRequest {
     let wait_ms = 50_000;
-    ClientRequest::Watch(Watch { what, wait_ms })
+    ClientRequest::Watch(Watch { what: target, wait_ms })
 }
 
 fn events(of: Scope) -> ClientRequest {
@@ -94,9 +94,9 @@ fn open_requests(
     node: u64,
     claims: &[(RetryIdentity, ClientRequest)],
 ) -> [Vec<Tag>; 2] {
-    let ask =
-        |(client, ask): &(RetryIdentity, ClientRequest)| world.submit(node, *client, ask.clone());
-    let mut waits: Vec<Tag> = claims.iter().map(ask).collect();
+    let request =
+        |(client, request): &(RetryIdentity, ClientRequest)| world.submit(node, *client, request.clone());
+    let mut waits: Vec<Tag> = claims.iter().map(request).collect();
     waits.push(world.submit(node, RetryIdentity::None, acquire("a", HOUR_MS)));
     world.run(MS * 50);
     let (ticket, position) = (ticket(world, waits[0]), 1);
@@ -106,7 +106,7 @@ fn open_requests(
         events(Scope::Locks { prefix, selector }),
         watch(Watched::Position { ticket, position }),
     ];
-    let watches = watches.map(|ask| world.submit(node, RetryIdentity::None, ask));
+    let watches = watches.map(|request| world.submit(node, RetryIdentity::None, request));
     [waits, watches.into()]
 }
 
@@ -142,8 +142,8 @@ fn every_open_request_ends_in_time_and_claims_keep_their_tickets() {
         // If only the leader's messages are lost, the answer comes through the third server.
         assert!(world.reply(transfer).is_some(), "case {case}");
         assert_eq!(world.nodes[&node].view().queued[1..], [0; 3]);
-        for ((client, ask), before) in claims.into_iter().zip(tickets) {
-            let again = world.submit(2, client, ask);
+        for ((client, request), before) in claims.into_iter().zip(tickets) {
+            let again = world.submit(2, client, request);
             world.run(MS * 50);
             assert_eq!(ticket(&world, again), before, "case {case}");
         }
@@ -231,8 +231,8 @@ fn many_callers_are_dismissed_in_several_steps() {
     hold(&mut world, lock("a", Mode::Exclusive));
     for _ in 0..=DISMISSALS_MAX {
         let quiet = events(Scope::Lock(Key::from_path("quiet").unwrap()));
-        for ask in [acquire("a", HOUR_MS), quiet] {
-            let (_, input) = world.request(RetryIdentity::None, ask);
+        for request in [acquire("a", HOUR_MS), quiet] {
+            let (_, input) = world.request(RetryIdentity::None, request);
             world.gathered.push_back(input);
         }
     }

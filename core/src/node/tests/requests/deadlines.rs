@@ -7,10 +7,10 @@ use crate::base::limits::DEDUPE_MS;
 fn submit_with_timing(
     world: &mut World,
     node: u64,
-    (client, ask): (RetryIdentity, ClientRequest),
+    (client, body): (RetryIdentity, ClientRequest),
     timing: RequestTiming,
 ) -> Tag {
-    let (tag, mut input) = world.request(client, ask);
+    let (tag, mut input) = world.request(client, body);
     if let Input::Request { request, .. } = &mut input {
         request.timing = timing;
     }
@@ -38,7 +38,7 @@ fn index_for_retry(world: &World, tag: Tag) -> Slot {
 }
 
 fn push() -> (RetryIdentity, ClientRequest) {
-    let ask = ClientRequest::Push {
+    let request = ClientRequest::Push {
         channel: Key::channel("mails", None).unwrap(),
         data: Bytes::new(),
         replace: false,
@@ -47,7 +47,7 @@ fn push() -> (RetryIdentity, ClientRequest) {
         attempts: 1,
         retries_last: false,
     };
-    (key(1), ask)
+    (key(1), request)
 }
 
 /// Lets time pass, and then writes an entry.
@@ -76,17 +76,17 @@ fn every_change_that_could_do_harm_is_refused_when_it_is_late() {
     let old = applied(&world);
     advance_and_write_entry(&mut world, REQUEST_TIMEOUT + MS * 200);
     let before = applied(&world);
-    let is_exempt = |ask: &ClientRequest| {
+    let is_exempt = |request: &ClientRequest| {
         matches!(
-            ask,
+            request,
             ClientRequest::Renew { .. }
                 | ClientRequest::KeepAlive { .. }
                 | ClientRequest::CloseSession { .. }
         )
     };
-    for ask in samples("a") {
-        if !ask.is_read() && !is_exempt(&ask) {
-            let tag = submit_with_timing(&mut world, 2, (RetryIdentity::None, ask), after(old));
+    for request in samples("a") {
+        if !request.is_read() && !is_exempt(&request) {
+            let tag = submit_with_timing(&mut world, 2, (RetryIdentity::None, request), after(old));
             assert_eq!(index_for_retry(&world, tag), before);
         }
     }
@@ -100,8 +100,8 @@ fn every_change_that_waited_too_long_at_its_server_is_refused() {
         ..RequestTiming::default()
     };
     world.run(REQUEST_TIMEOUT);
-    for ask in samples("a").into_iter().filter(|ask| !ask.is_read()) {
-        let tag = submit_with_timing(&mut world, 2, (RetryIdentity::None, ask), timing);
+    for request in samples("a").into_iter().filter(|request| !request.is_read()) {
+        let tag = submit_with_timing(&mut world, 2, (RetryIdentity::None, request), timing);
         assert_eq!(world.reply(tag), Some(&Reply::Failed(Failure::Stalled)));
     }
 }
@@ -160,8 +160,8 @@ fn a_renewal_that_reaches_its_server_late_does_not_shorten_the_lease() {
                 follows,
                 ..RequestTiming::default()
             };
-            let ask = ClientRequest::Renew { proof, ttl_ms };
-            submit_with_timing(&mut world, 3, (RetryIdentity::None, ask), timing);
+            let request = ClientRequest::Renew { proof, ttl_ms };
+            submit_with_timing(&mut world, 3, (RetryIdentity::None, request), timing);
             view(&mut world, 1, "a").holders[0].remaining_ms.unwrap()
         };
         assert!(renew(60_000, None) > 59_000);

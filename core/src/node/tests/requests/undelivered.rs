@@ -77,8 +77,8 @@ fn a_static_lock_that_was_asked_for_twice_in_vain_is_free_after_a_while() {
 /// What a client finds in its session when it comes back.
 fn session_contents(world: &mut World, session: SessionId) -> SessionContents {
     let after = Fence::default();
-    let ask = ClientRequest::Read(Query::SessionContents { session, after });
-    let tag = world.submit(1, RetryIdentity::None, ask);
+    let request = ClientRequest::Read(Query::SessionContents { session, after });
+    let tag = world.submit(1, RetryIdentity::None, request);
     world.run(MS * 300);
     match world.reply(tag) {
         Some(Reply::SessionContents {
@@ -205,10 +205,10 @@ fn a_lost_answer_ends_no_lock_that_a_second_connection_got() {
     world.run(MS * 50);
     assert_eq!(grant(&world, second).0.remaining_ms, None);
     // The HTTP API reports an answer whose connection has closed.
-    let Some(Reply::Decided { unheard, .. }) = world.reply(first).cloned() else {
+    let Some(Reply::Decided { unheard: undelivered, .. }) = world.reply(first).cloned() else {
         panic!("{:?}", world.reply(first));
     };
-    if let Some(lost) = unheard {
+    if let Some(lost) = undelivered {
         world.principal = Principal::Itself;
         world.submit(
             3,

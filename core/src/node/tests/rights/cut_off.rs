@@ -26,16 +26,16 @@ fn claim_at(world: &mut World, node: u64, lock: &str) -> Tag {
 
 #[test]
 fn a_user_waits_for_the_next_leader_like_a_client_without_a_key() {
-    let (mut world, asked) = cluster_with_user();
+    let (mut world, receiver) = cluster_with_user();
     world.isolate(world.leader());
     let without_leader = world.cut.len();
-    world.isolate(asked);
-    while world.nodes[&asked].view().leader.is_some() {
+    world.isolate(receiver);
+    while world.nodes[&receiver].view().leader.is_some() {
         world.run(MS * 10);
     }
-    let allowed = claim_at(&mut world, asked, LOCK);
+    let allowed = claim_at(&mut world, receiver, LOCK);
     // An operator may have allowed this one lately.
-    let other = claim_at(&mut world, asked, "billing/7");
+    let other = claim_at(&mut world, receiver, "billing/7");
     assert_eq!(world.reply(other), Some(&Reply::Failed(Failure::NoQuorum)));
     world.cut.truncate(without_leader);
     world.run(MS * 2_000);
@@ -59,11 +59,11 @@ fn a_server_that_was_cut_off_gets_no_lock_for_a_user_that_lost_its_right() {
         world.cut.clear();
         world.run(MS * 2_000);
         let reply = world.reply(tag);
-        let is_told = match change {
+        let is_refused = match change {
             Change::Disallow(_) => reply.is_some_and(is_forbidden),
             _ => matches!(reply, Some(Reply::Failed(Failure::Unauthenticated(_)))),
         };
-        assert!(is_told, "{reply:?}");
+        assert!(is_refused, "{reply:?}");
         assert!(is_free(&world));
     }
 }
@@ -162,10 +162,10 @@ fn a_request_whose_caller_left_is_not_kept() {
     let (mut world, far) = cluster_with_user();
     world.isolate(far);
     let tag = claim_at(&mut world, far, LOCK);
-    let is_kept = |world: &World| {
+    let is_pending = |world: &World| {
         alloc::format!("{:?}", world.nodes[&far].pending).contains("to_check: Some")
     };
-    assert!(is_kept(&world));
+    assert!(is_pending(&world));
     world.step(far, caller_gone(tag));
-    assert!(!is_kept(&world));
+    assert!(!is_pending(&world));
 }

@@ -27,7 +27,7 @@ fn the_advised_right_is_valid_and_covers_all_that_the_request_takes() {
     let long = "é".repeat(200);
     let same = |lock: &str| (lock.to_string(), lock.to_string());
     let worker = "{_queue=\"mails\", _take=\"oldest\"}";
-    for (asked, taken) in [
+    for (requested, taken) in [
         same(" spaces "),
         same("LOCKS"),
         same("a*"),
@@ -39,17 +39,17 @@ fn the_advised_right_is_valid_and_covers_all_that_the_request_takes() {
         same(&format!("{{_team=\"db\", a=\"{long}\"}}")),
         (worker.into(), "{_queue=\"mails\", to=\"ann\"}".into()),
     ] {
-        let [asked, taken] = [asked, taken].map(|lock| Key::from_text(&lock).unwrap());
+        let [requested, taken] = [requested, taken].map(|lock| Key::from_text(&lock).unwrap());
         let mut world = World::new(1);
         world.run(MS * 50);
         add_user(
             &mut world,
             "ci",
-            advised_right(DeniedTarget::Lock(asked.clone())),
+            advised_right(DeniedTarget::Lock(requested.clone())),
         );
         let rights = world.nodes[&1].view().machine.shared_config().rights();
         let reach = rights.permitted_locks("ci", Verb::Lock, Some(ZoneId::new(0)));
-        for lock in [asked, taken] {
+        for lock in [requested, taken] {
             let is_private = lock.is_private_for("ci", rights, &reach);
             assert!(reach.contains(lock.as_bytes()) && !is_private, "{lock}");
         }
@@ -61,10 +61,10 @@ fn the_advised_right_is_valid_and_covers_all_that_the_request_takes() {
 
 #[test]
 fn a_name_that_no_zone_can_have_is_in_no_refusal() {
-    let ask = ClientRequest::Elsewhere {
+    let request = ClientRequest::Elsewhere {
         zone: "x\nusers changed".into(),
         ask: Box::new(acquire("deploy/prod", 0)),
     };
-    let reply = request_as(&mut world(), "lock", ask);
+    let reply = request_as(&mut world(), "lock", request);
     assert_eq!(reply, Reply::Failed(Failure::NoSuchZone));
 }

@@ -19,16 +19,16 @@ fn a_user_learns_nothing_of_a_claim_that_comes_after_the_query() {
     granted(&mut world, "", acquire(HIDDEN, 0));
     world.principal = key_of("read");
     let watch = |number| {
-        let what = Watched::Position {
+        let target = Watched::Position {
             ticket: TicketId::new(number),
             position: 1,
         };
         ClientRequest::Watch(Watch {
-            what,
+            what: target,
             wait_ms: 1_000,
         })
     };
-    let asked: Vec<Tag> = upcoming_ids(&world)
+    let tags: Vec<Tag> = upcoming_ids(&world)
         .map(|number| world.submit(1, RetryIdentity::None, watch(number)))
         .collect();
     let waits = request_as(&mut world, "", acquire(HIDDEN, 10_000));
@@ -40,10 +40,10 @@ fn a_user_learns_nothing_of_a_claim_that_comes_after_the_query() {
         panic!("{waits:?}");
     };
     world.run(MS * 500);
-    let heard = asked.iter().filter_map(|tag| world.reply(*tag));
-    let heard: Vec<&Reply> = heard.collect();
+    let replies = tags.iter().filter_map(|tag| world.reply(*tag));
+    let replies: Vec<&Reply> = replies.collect();
     let is_none = |reply: &&Reply| matches!(reply, Reply::Position { place: None, .. });
-    assert!(!heard.is_empty() && heard.iter().all(is_none), "{heard:?}");
+    assert!(!replies.is_empty() && replies.iter().all(is_none), "{replies:?}");
     let known = request_as(
         &mut world,
         "",
@@ -102,12 +102,12 @@ fn what_is_not_there_yet_is_not_taken_from_others() {
             cause: cause(),
         })
     };
-    let asks: [(&str, &dyn Fn(u64) -> ClientRequest); 3] =
+    let requests: [(&str, &dyn Fn(u64) -> ClientRequest); 3] =
         [("lock", &cancel), ("force", &kill), ("force", &force)];
-    for (user, ask) in asks {
-        let ask = ask(upcoming_ids(&world).next().unwrap());
+    for (user, request) in requests {
+        let request = request(upcoming_ids(&world).next().unwrap());
         let applied = world.nodes[&1].view().applied;
-        let refused = refusal(request_as(&mut world, user, ask.clone()));
+        let refused = refusal(request_as(&mut world, user, request.clone()));
         assert_eq!(
             world.nodes[&1].view().applied,
             applied,
@@ -115,8 +115,8 @@ fn what_is_not_there_yet_is_not_taken_from_others() {
         );
         // Users who may see all locks get the same answer from the log.
         for user in ["admin", ""] {
-            let usual = refusal(request_as(&mut world, user, ask.clone()));
-            assert_eq!(discriminant(&refused), discriminant(&usual), "{ask:?}");
+            let usual = refusal(request_as(&mut world, user, request.clone()));
+            assert_eq!(discriminant(&refused), discriminant(&usual), "{request:?}");
         }
     }
 }
@@ -133,7 +133,7 @@ fn a_made_up_token_and_a_guessed_fence_tell_nothing_of_hidden_grants() {
         token: Token([7; 32]),
         bound: None,
     };
-    let asks = |fence| {
+    let requests = |fence| {
         let proof = || made_up(fence);
         [
             ClientRequest::Renew {
@@ -151,20 +151,20 @@ fn a_made_up_token_and_a_guessed_fence_tell_nothing_of_hidden_grants() {
             }),
         ]
     };
-    for (ask, of_none) in asks(hidden.fence).into_iter().zip(asks(never)) {
-        let user = match ask {
+    for (request, of_none) in requests(hidden.fence).into_iter().zip(requests(never)) {
+        let user = match request {
             ClientRequest::Force(_) => "force",
             _ => "lock",
         };
-        let said = |reply| match reply {
+        let reply_text = |reply| match reply {
             Reply::Decided { answer, .. } => alloc::format!("{answer:?}"),
             other => alloc::format!("{other:?}"),
         };
         let (of_hidden, of_none) = (
-            said(request_as(&mut world, user, ask.clone())),
-            said(request_as(&mut world, user, of_none)),
+            reply_text(request_as(&mut world, user, request.clone())),
+            reply_text(request_as(&mut world, user, of_none)),
         );
-        assert_eq!(of_hidden, of_none, "{ask:?}");
+        assert_eq!(of_hidden, of_none, "{request:?}");
     }
 }
 
@@ -181,9 +181,9 @@ fn a_claim_that_is_explained_is_as_unknown_as_one_that_never_was() {
         panic!("{waits:?}");
     };
     let mut explain = |ticket| {
-        let ask = Box::new(ClientRequest::Cancel { ticket });
+        let request = Box::new(ClientRequest::Cancel { ticket });
         let is_stale = true;
-        match request_as(&mut world, "lock", ClientRequest::Explain { ask, is_stale }) {
+        match request_as(&mut world, "lock", ClientRequest::Explain { ask: request, is_stale }) {
             Reply::DryRun { outcome, .. } => outcome,
             other => panic!("{other:?}"),
         }
@@ -197,7 +197,7 @@ fn users_name_their_requests_without_regard_to_each_other() {
     let mut world = world();
     add_user(&mut world, "other", right(Verb::Lock, "deploy/*", Some(0)));
     let client = RetryIdentity::Key(RequestId::new(17));
-    let mut ask = |user, lock: &str| {
+    let mut submit_as = |user, lock: &str| {
         world.principal = key_of(user);
         let tag = world.submit(1, client, acquire(lock, 0));
         world.run(MS * 20);
@@ -206,11 +206,11 @@ fn users_name_their_requests_without_regard_to_each_other() {
             other => Err(Box::new(other.clone())),
         }
     };
-    let first = ask("lock", "deploy/1");
+    let first = submit_as("lock", "deploy/1");
     assert!(first.is_ok(), "{first:?}");
-    assert!(ask("other", "deploy/2").is_ok());
-    assert_eq!(ask("lock", "deploy/1"), first, "a retry is one");
-    let reused = ask("lock", "deploy/3");
+    assert!(submit_as("other", "deploy/2").is_ok());
+    assert_eq!(submit_as("lock", "deploy/1"), first, "a retry is one");
+    let reused = submit_as("lock", "deploy/3");
     assert_eq!(
         reused,
         Err(Box::new(Answer::Refused(Refusal::RequestIdReused)))
@@ -267,7 +267,7 @@ pub(super) fn claim_in_session(
 
 #[test]
 fn a_deadlock_names_no_holders_of_hidden_locks() {
-    for (user, shown) in [("lock", 1), ("", 3)] {
+    for (user, visible) in [("lock", 1), ("", 3)] {
         let mut world = world();
         let own = session_with(&mut world, user, "deploy/a");
         let near = session_with(&mut world, "", "deploy/b");
@@ -278,7 +278,7 @@ fn a_deadlock_names_no_holders_of_hidden_locks() {
         let Answer::Refused(Refusal::Deadlock { by }) = refused else {
             panic!("{refused:?}");
         };
-        assert_eq!(by.len(), shown, "{by:?}");
+        assert_eq!(by.len(), visible, "{by:?}");
     }
 }
 

@@ -10,13 +10,13 @@ const PATTERNS: [&str; 5] = ["*", "a", "a/*", "a*", "b"];
 
 /// Whether a rule allows a request, according to the manual.
 fn is_allowed(rules: &[(usize, usize, usize)], user: usize, verb: Verb, lock: &str) -> bool {
-    rules.iter().any(|(of, given, pattern)| {
+    rules.iter().any(|(of, allowed_verb, pattern)| {
         let pattern = PATTERNS[*pattern];
         let is_named = match pattern.strip_suffix('*') {
             Some(beginning) => lock.starts_with(beginning),
             None => lock == pattern,
         };
-        *of == user && Verb::ALL[*given] == verb && is_named
+        *of == user && Verb::ALL[*allowed_verb] == verb && is_named
     })
 }
 

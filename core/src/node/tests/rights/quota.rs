@@ -25,9 +25,9 @@ fn rate_limited_right(locks: &str, rate: u32) -> Right {
 }
 
 /// A service sends a request on behalf of its user `other`.
-fn request_on_behalf(world: &mut World, other: &str, service: &str, ask: ClientRequest) -> Reply {
+fn request_on_behalf(world: &mut World, other: &str, service: &str, request: ClientRequest) -> Reply {
     world.on_behalf_of = Some(other.into());
-    let reply = request_as(world, service, ask);
+    let reply = request_as(world, service, request);
     world.on_behalf_of = None;
     reply
 }
@@ -54,8 +54,8 @@ fn a_user_begins_so_much_in_a_second_and_keeps_what_there_is() {
         proof: proof.clone(),
         ttl_ms: None,
     };
-    for ask in [renew, ClientRequest::Release { proof, all: false }] {
-        let reply = request_as(&mut world, "lock", ask);
+    for request in [renew, ClientRequest::Release { proof, all: false }] {
+        let reply = request_as(&mut world, "lock", request);
         assert!(matches!(reply, Reply::Decided { .. }), "{reply:?}");
     }
     world.run(MS * 500);
@@ -144,10 +144,10 @@ fn a_service_has_its_rights_and_each_of_its_users_a_quota() {
     let Failure::Forbidden(no) = failure(take(&mut world, "alice", "deploy/a")) else {
         panic!("the right is limited")
     };
-    let said = no.to_string();
+    let message = no.to_string();
     assert!(
-        said.contains("allow 'lock+*' 'lock deploy/a' --max-locks N"),
-        "{said}"
+        message.contains("allow 'lock+*' 'lock deploy/a' --max-locks N"),
+        "{message}"
     );
     limit(&mut world, "lock+*", 1, 0);
     let held = decided(take(&mut world, "alice", "deploy/a"));
@@ -156,9 +156,9 @@ fn a_service_has_its_rights_and_each_of_its_users_a_quota() {
     let Answer::Refused(refusal @ Refusal::UserFull(_)) = full else {
         panic!("{full:?}")
     };
-    let said = refusal.to_string();
-    assert!(said.starts_with("user lock+alice may hold"), "{said}");
-    assert!(said.contains("allow 'lock+*' 'lock LOCKS'"), "{said}");
+    let message = refusal.to_string();
+    assert!(message.starts_with("user lock+alice may hold"), "{message}");
+    assert!(message.contains("allow 'lock+*' 'lock LOCKS'"), "{message}");
     let bobs = decided(take(&mut world, "bob", "deploy/b"));
     assert!(matches!(bobs, Answer::Granted(_)));
 
@@ -203,13 +203,13 @@ fn a_service_that_gets_a_limit_keeps_the_locks_of_its_users() {
     };
     let renewed = decided(request_on_behalf(&mut world, "alice", "lock", renew));
     assert!(matches!(renewed, Answer::Renewed { .. }), "{renewed:?}");
-    let kept = request_on_behalf(
+    let reply = request_on_behalf(
         &mut world,
         "alice",
         "lock",
         ClientRequest::KeepAlive { session },
     );
-    assert!(matches!(decided(kept), Answer::KeptAlive { .. }));
+    assert!(matches!(decided(reply), Answer::KeptAlive { .. }));
     let more = request_on_behalf(&mut world, "alice", "lock", acquire("deploy/b", 0));
     assert!(is_forbidden(&more), "{more:?}");
 }

@@ -46,8 +46,8 @@ fn clients(world: &mut World, user: &str) -> [RetryIdentity; 3] {
 /// A user requests the lock in each of these ways, while a client without a user holds it.
 fn wait(world: &mut World, user: &str, clients: &[RetryIdentity]) -> Vec<Tag> {
     world.principal = key_of(user);
-    let asks = clients.iter();
-    let tags: Vec<Tag> = asks
+    let requests = clients.iter();
+    let tags: Vec<Tag> = requests
         .map(|client| world.submit(1, *client, acquire(LOCK, WAIT_MS)))
         .collect();
     world.run(MS * 20);
@@ -97,7 +97,7 @@ fn a_user_that_loses_its_right_waits_no_more() {
         let stays = wait(&mut world, "other", &[RetryIdentity::None]);
         configure(&mut world, removal.clone());
         for tag in barred {
-            let is_told = match world.reply(tag) {
+            let is_refused = match world.reply(tag) {
                 Some(Reply::Failed(Failure::Forbidden(_))) => {
                     matches!(removal, Change::Disallow(_))
                 }
@@ -106,7 +106,7 @@ fn a_user_that_loses_its_right_waits_no_more() {
                 }
                 _ => false,
             };
-            assert!(is_told, "{:?}", world.reply(tag));
+            assert!(is_refused, "{:?}", world.reply(tag));
         }
         request_as(&mut world, "", ClientRequest::release(held));
         world.run(MS * 100);
@@ -254,15 +254,15 @@ fn a_session_keeps_what_it_holds_when_it_may_not_have_what_it_waits_for() {
     request_as(&mut world, "", ClientRequest::release(held));
     world.run(MS * 100);
     assert!(is_free(&world));
-    let kept = keep(&mut world, waits);
-    let is_kept = matches!(
-        kept,
+    let reply = keep(&mut world, waits);
+    let is_kept_alive = matches!(
+        reply,
         Reply::Decided {
             answer: Answer::KeptAlive { .. },
             ..
         }
     );
-    assert!(is_kept, "{kept:?}");
+    assert!(is_kept_alive, "{reply:?}");
 }
 
 /// Adds a user with an API key for three seconds.
@@ -334,13 +334,13 @@ fn a_server_that_has_just_started_judges_no_user() {
     // The server cannot tell either whether an API key is unknown, because the key may be newer
     // than the server's configuration.
     let key = path(LOCK);
-    let look = ClientRequest::Stale(Query::Inspect { key });
+    let inspect = ClientRequest::Stale(Query::Inspect { key });
     world.principal = key_of("stranger");
-    let look = world.submit(1, RetryIdentity::None, look);
-    assert_eq!([claim, look].map(|tag| world.reply(tag)), [None, None]);
+    let inspect = world.submit(1, RetryIdentity::None, inspect);
+    assert_eq!([claim, inspect].map(|tag| world.reply(tag)), [None, None]);
     world.run(MS * 2_000);
     let unknown = Failure::Unauthenticated(Unauthenticated::UnknownKey);
-    assert_eq!(world.reply(look), Some(&Reply::Failed(unknown)));
+    assert_eq!(world.reply(inspect), Some(&Reply::Failed(unknown)));
     assert!(matches!(world.answer(claim), Answer::Granted { .. }));
 }
 

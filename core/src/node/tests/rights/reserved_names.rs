@@ -84,8 +84,8 @@ fn a_name_with_an_underscore_is_for_admins_and_for_rules_that_name_it() {
         right(Verb::Lock, "{_team=1u8, *}", None),
     );
     let mut may = |user, key| {
-        let ask = claim(LockSet::one(pairs(key), Mode::Shared));
-        !is_forbidden(&request_as(&mut world, user, ask))
+        let request = claim(LockSet::one(pairs(key), Mode::Shared));
+        !is_forbidden(&request_as(&mut world, user, request))
     };
     let key = "_team=1u8, env=1u8";
     assert!(may("admin", key) && may("team", key) && !may("all", key) && !may("env", key));

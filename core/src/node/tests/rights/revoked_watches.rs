@@ -40,11 +40,11 @@ fn watch_all(world: &mut World) -> [Tag; 3] {
     ];
     world.principal = key_of("brief");
     let wait_ms = 10_000;
-    let tags = all.map(|what| {
+    let tags = all.map(|target| {
         world.submit(
             1,
             RetryIdentity::None,
-            ClientRequest::Watch(Watch { what, wait_ms }),
+            ClientRequest::Watch(Watch { what: target, wait_ms }),
         )
     });
     world.run(MS * 20);
@@ -54,10 +54,10 @@ fn watch_all(world: &mut World) -> [Tag; 3] {
 }
 
 fn has_expired(reply: Option<&Reply>) -> bool {
-    let Some(Reply::Failed(Failure::Unauthenticated(why))) = reply else {
+    let Some(Reply::Failed(Failure::Unauthenticated(reason))) = reply else {
         return false;
     };
-    matches!(why, Unauthenticated::Expired { .. })
+    matches!(reason, Unauthenticated::Expired { .. })
 }
 
 #[test]
@@ -72,11 +72,11 @@ fn a_watcher_is_refused_as_soon_as_it_may_see_nothing() {
         configure(&mut world, change.clone());
         let unknown = Reply::Failed(Failure::Unauthenticated(Unauthenticated::UnknownKey));
         for reply in tags.map(|tag| world.reply(tag).expect("it is told")) {
-            let is_told = match change {
+            let is_refused = match change {
                 Change::Disallow(_) => is_forbidden(reply),
                 _ => *reply == unknown,
             };
-            assert!(is_told, "{change:?}: {reply:?}");
+            assert!(is_refused, "{change:?}: {reply:?}");
         }
     }
 }

@@ -20,8 +20,8 @@ fn none_of_many_waiters_that_lose_their_right_is_told_that_its_time_is_over() {
     disallow(&mut world, "deploy/*");
     for tag in tags {
         let reply = world.reply(tag).unwrap();
-        let is_told = is_forbidden(reply) || *reply == Reply::Failed(Failure::Unknown);
-        assert!(is_told, "{reply:?}");
+        let is_refused = is_forbidden(reply) || *reply == Reply::Failed(Failure::Unknown);
+        assert!(is_refused, "{reply:?}");
     }
 }
 
@@ -50,7 +50,7 @@ fn a_large_session_is_kept_alive_only_with_the_right_for_each_of_its_locks() {
         let tag = world.submit(1, client, ClientRequest::Acquire(claim));
         assert!(matches!(world.answer(tag), Answer::Granted(_)));
     };
-    let is_kept = |world: &mut World| {
+    let is_kept_alive = |world: &mut World| {
         let reply = request_as(world, "lock", ClientRequest::KeepAlive { session });
         matches!(
             reply,
@@ -61,15 +61,15 @@ fn a_large_session_is_kept_alive_only_with_the_right_for_each_of_its_locks() {
         )
     };
     (0..100).for_each(|n| take(&mut world, &format!("deploy/{n}")));
-    assert!(is_kept(&mut world));
+    assert!(is_kept_alive(&mut world));
     take(&mut world, "billing/7");
     take(&mut world, "deploy/last");
-    assert!(!is_kept(&mut world), "a new lock is checked");
+    assert!(!is_kept_alive(&mut world), "a new lock is checked");
     let (user, right) = ("lock".into(), right(Verb::Lock, "billing/*", Some(0)));
     configure(&mut world, Change::Allow(Rule { user, right }));
-    assert!(is_kept(&mut world));
+    assert!(is_kept_alive(&mut world));
     disallow(&mut world, "deploy/*");
-    assert!(!is_kept(&mut world), "old locks are checked again");
+    assert!(!is_kept_alive(&mut world), "old locks are checked again");
 }
 
 #[test]
@@ -120,9 +120,9 @@ fn large_session(oldest: &str) -> (World, SessionId) {
 }
 
 /// The reply to a user's request. No round before it visits as many records as a check of all locks.
-fn request_in_short_rounds(world: &mut World, user: &str, ask: ClientRequest) -> Reply {
+fn request_in_short_rounds(world: &mut World, user: &str, request: ClientRequest) -> Reply {
     world.principal = key_of(user);
-    let (tag, mut input) = world.request(RetryIdentity::None, ask);
+    let (tag, mut input) = world.request(RetryIdentity::None, request);
     world.principal = Principal::Local;
     loop {
         let before = world.nodes[&1].total_work();
@@ -145,9 +145,9 @@ fn kill(session: SessionId) -> ClientRequest {
 fn the_locks_of_a_large_session_are_checked_in_several_rounds() {
     for (oldest, is_allowed) in [("deploy/0", true), ("billing/7", false)] {
         let (mut world, session) = large_session(oldest);
-        let kept =
+        let reply =
             request_in_short_rounds(&mut world, "lock", ClientRequest::KeepAlive { session });
-        assert_eq!(is_forbidden(&kept), !is_allowed);
+        assert_eq!(is_forbidden(&reply), !is_allowed);
         request_in_short_rounds(&mut world, "force", kill(session));
         let is_alive = world.nodes[&1]
             .machine
@@ -159,11 +159,11 @@ fn the_locks_of_a_large_session_are_checked_in_several_rounds() {
 #[test]
 fn a_large_session_is_not_killed_with_a_lock_that_it_got_after_the_check() {
     let (mut world, session) = large_session("deploy/0");
-    let (ask, is_stale) = (Box::new(kill(session)), true);
+    let (request, is_stale) = (Box::new(kill(session)), true);
     request_in_short_rounds(
         &mut world,
         "force",
-        ClientRequest::Explain { ask, is_stale },
+        ClientRequest::Explain { ask: request, is_stale },
     );
     let claim = claim_in(&mut world, session, LOCKS, "billing/7");
     world.gathered.push_back(claim);

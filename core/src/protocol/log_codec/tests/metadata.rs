@@ -38,8 +38,8 @@ fn a_claim_with_more_terms_has_golden_bytes() {
         let (number, body) = body_of(&Operation::Acquire(claim.clone()));
         let terms = terms.replace(' ', "");
         assert_eq!((number, hex(&body)), (22, std::format!("{plain}{terms}")));
-        let said = command(RetryIdentity::None, Operation::Acquire(claim));
-        assert_eq!(decode(&encode(&said)), Ok(said));
+        let original = command(RetryIdentity::None, Operation::Acquire(claim));
+        assert_eq!(decode(&encode(&original)), Ok(original));
     }
     let again = Acquire {
         any: Some(0),
@@ -47,8 +47,8 @@ fn a_claim_with_more_terms_has_golden_bytes() {
         life: Lifetime::Session,
         ..claim
     };
-    let said = command(session_client(), Operation::Acquire(again));
-    assert!(said.check().is_err(), "one of many is not entered again");
+    let original = command(session_client(), Operation::Acquire(again));
+    assert!(original.check().is_err(), "one of many is not entered again");
 }
 
 #[test]

@@ -249,8 +249,8 @@ fn a_voter_that_has_not_promised_is_asked_in_each_round() {
     let mut world = World::new();
     world.busy_until = 500;
     let took = world.run_until_elected();
-    let told = OPEN * (PART_TAKES + 1);
-    assert!(took < world.busy_until + told + 100, "took {took} ms");
+    let transfer_ms = OPEN * (PART_TAKES + 1);
+    assert!(took < world.busy_until + transfer_ms + 100, "took {took} ms");
 }
 
 /// The first part is short, so that it arrives before the others become impatient. Each further
@@ -368,9 +368,9 @@ fn a_voter_may_restart_between_two_parts() {
     world.on_the_way.clear();
     world.run_until_elected();
     assert!(world.servers[candidate].is_leader());
-    let told = OPEN / 2 + OPEN;
+    let parts = OPEN / 2 + OPEN;
     assert!(
-        (told..told + 3).contains(&world.parts),
+        (parts..parts + 3).contains(&world.parts),
         "{} parts",
         world.parts
     );
@@ -395,7 +395,7 @@ fn a_voter_may_learn_of_a_stop_sign_between_two_parts() {
         &[next.encode()],
     ));
     world.learn_decided(1 - candidate, decided);
-    let told = world.parts;
+    let parts = world.parts;
     for _ in 0..3_000 {
         world.step();
         for server in world.servers.iter().filter(|server| server.is_leader()) {
@@ -404,5 +404,5 @@ fn a_voter_may_learn_of_a_stop_sign_between_two_parts() {
     }
     let voter = world.servers[1 - candidate].promised();
     assert_eq!(voter.epoch, Epoch::new(2));
-    assert_eq!(world.parts, told, "no part after the epoch's end");
+    assert_eq!(world.parts, parts, "no part after the epoch's end");
 }

@@ -47,13 +47,13 @@ fn samples() -> Vec<(&'static str, &'static str, Reply)> {
     let late = Grant { life: Lifetime::Session, session: Some(session), remaining_ms: None, replayed: true, parts: LockSet::one(path("deploy/prod"), Mode::Shared), ..grant() };
     let again = Grant { life: Lifetime::Session, session: Some(session), remaining_ms: None, entered: 2, ..grant() };
     let delayed = Grant { delay_ms: 15_000, ..grant() };
-    let several = Grant { parts: two_keys(), ..grant() };
+    let multi_grant = Grant { parts: two_keys(), ..grant() };
     let permits = Grant { parts: LockSet::one(path("jobs"), PERMITS), ..grant() };
     let forever = Grant { life: Lifetime::Static, holder: Bytes::new(), remaining_ms: None, ..grant() };
     let nodes = vec![NodeId::new(1), NodeId::new(2)];
     vec![
         ("granted", "set_lock", decided(Answer::Granted(grant()), token)),
-        ("granted_many", "set_lock_many", decided(Answer::Granted(several), token)),
+        ("granted_many", "set_lock_many", decided(Answer::Granted(multi_grant), token)),
         ("granted_again", "set_lock_reentrant", decided(Answer::Granted(again.clone()), token)),
         ("granted_delayed", "set_lock_delayed", decided(Answer::Granted(delayed), token)),
         ("released_once", "unlock_session", decided(Answer::Released { fence, already: false, entered: 1 }, None)),
@@ -166,12 +166,12 @@ fn refusals() -> Vec<(&'static str, &'static str, Reply)> {
 fn answer_bytes(request: &str, reply: &Reply) -> BytesMut {
     let mut server = server();
     prove_session(&mut server);
-    let asks = requests::samples();
-    let found = asks.iter().find(|(name, ..)| *name == request);
-    let (_, client, ask) = found.unwrap();
-    let (asked, _) = read(&mut server, &requests::bytes_of(client, ask));
+    let request_samples = requests::samples();
+    let found = request_samples.iter().find(|(name, ..)| *name == request);
+    let (_, client, body) = found.unwrap();
+    let (incoming, _) = read(&mut server, &requests::bytes_of(client, body));
     let mut out = BytesMut::new();
-    assert!(server.write_reply(&config(), asked[0].number, reply, &mut out));
+    assert!(server.write_reply(&config(), incoming[0].number, reply, &mut out));
     out
 }
 
@@ -195,11 +195,11 @@ fn the_bytes_are_the_golden_ones() {
 #[test]
 fn a_refusal_is_read_although_its_text_ends_inside_a_character() {
     for more in ["", "x"] {
-        let what = String::from(more) + &"é".repeat(600);
-        let reply = Reply::Failed(Failure::Invalid(what.leak()));
-        let heard = messages(&mut answer_bytes("unlock", &reply));
+        let problem = String::from(more) + &"é".repeat(600);
+        let reply = Reply::Failed(Failure::Invalid(problem.leak()));
+        let received = messages(&mut answer_bytes("unlock", &reply));
         assert!(
-            matches!(&heard[0].message, ServerMessage::Rejected(no) if no.code == codes::INVALID.number)
+            matches!(&received[0].message, ServerMessage::Rejected(no) if no.code == codes::INVALID.number)
         );
     }
 }
@@ -301,7 +301,7 @@ pub(super) fn expected_message(reply: Reply, is_stale: bool) -> ServerMessage {
         }
         Reply::Items { page, slot, stamp } => ServerMessage::Items(at(slot, stamp), page),
         Reply::Queues { page, slot, stamp } => ServerMessage::Queues(at(slot, stamp), page),
-        Reply::Position { place, slot, stamp } => ServerMessage::Position(at(slot, stamp), place),
+        Reply::Position { place: position_view, slot, stamp } => ServerMessage::Position(at(slot, stamp), position_view),
         Reply::DryRun {
             outcome,
             slot,
@@ -327,9 +327,9 @@ pub(super) fn expected_message(reply: Reply, is_stale: bool) -> ServerMessage {
 #[test]
 fn every_answer_is_heard_as_it_was_said() {
     for (name, request, reply) in samples() {
-        let heard = messages(&mut answer_bytes(request, &reply));
+        let received = messages(&mut answer_bytes(request, &reply));
         let message = expected_message(reply, request.ends_with("_stale"));
-        assert_eq!(heard, [Response { id: ID, message }], "{name}");
+        assert_eq!(received, [Response { id: ID, message }], "{name}");
     }
 }
 
@@ -369,8 +369,8 @@ fn every_refusal_is_heard_with_its_code_and_its_reason() {
             Reply::Failed(failure) => (codes::of_failure(failure), format!("{failure}"), None),
             _ => panic!("a refusal"),
         };
-        let heard = messages(&mut answer_bytes(request, &reply));
-        let ServerMessage::Rejected(rejection) = &heard[0].message else {
+        let received = messages(&mut answer_bytes(request, &reply));
+        let ServerMessage::Rejected(rejection) = &received[0].message else {
             panic!("{name} is a refusal");
         };
         assert_eq!(rejection.code, code.number, "{name}");
@@ -389,8 +389,8 @@ fn a_waiting_claim_is_answered_twice_under_one_id() {
         &RetryIdentity::None,
         &ClientRequest::Acquire(acquire("a", 1000)),
     );
-    let (asked, mut out) = read(&mut server, &claim);
-    let number = asked[0].number;
+    let (incoming, mut out) = read(&mut server, &claim);
+    let number = incoming[0].number;
     let queued = Answer::Queued {
         ticket: TicketId::new(1),
         position: 1,
@@ -405,9 +405,9 @@ fn a_waiting_claim_is_answered_twice_under_one_id() {
         !server.write_reply(&config(), number, &again, &mut out),
         "said once"
     );
-    let heard = messages(&mut out);
-    assert_eq!(heard.len(), 2);
-    assert!(heard.iter().all(|one| one.id == ID));
+    let received = messages(&mut out);
+    assert_eq!(received.len(), 2);
+    assert!(received.iter().all(|one| one.id == ID));
 }
 
 #[test]
@@ -419,9 +419,9 @@ fn an_answer_of_a_later_version_is_stepped_over() {
     put_execute(&mut bytes, 0x7fff);
     put_execute(&mut bytes, opcodes::PONG);
     let mut caller = ClientConnection::default();
-    let heard = caller.read_response(&mut bytes).unwrap().unwrap();
+    let received = caller.read_response(&mut bytes).unwrap().unwrap();
     assert_eq!(
-        heard,
+        received,
         Response {
             id: RequestId::new(0),
             message: ServerMessage::Pong
@@ -485,7 +485,7 @@ proptest! {
 #[test]
 fn what_servers_said_before_is_still_heard() {
     let before = include_str!("../../../../../tests/vectors/client_answers_before.txt");
-    let mut heard = 0;
+    let mut decoded_count = 0;
     for line in before.lines().filter(|line| !line.starts_with('#')) {
         let (name, hex) = line.split_once(' ').unwrap();
         let digit = |at: usize| u8::from_str_radix(&hex[at..at + 2], 16).unwrap();
@@ -497,9 +497,9 @@ fn what_servers_said_before_is_still_heard() {
             "{name}: {message:?}"
         );
         assert_eq!(caller.config_version(), None, "{name} has no hash");
-        heard += 1;
+        decoded_count += 1;
     }
-    assert_eq!(heard, 3);
+    assert_eq!(decoded_count, 3);
 }
 
 #[test]

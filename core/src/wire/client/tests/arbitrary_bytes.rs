@@ -11,27 +11,27 @@ const CHANGES: [u8; 3] = [0x01, 0x80, 0xff];
 fn check_arbitrary_bytes(bytes: &[u8]) {
     let mut server = server();
     prove_session(&mut server);
-    let (mut asked, mut out) = (Vec::new(), BytesMut::new());
+    let (mut incoming, mut out) = (Vec::new(), BytesMut::new());
     let mut buffer = BytesMut::from(bytes);
-    let _ = server.read_requests(&config(), &mut buffer, &mut asked, &mut out);
-    for one in asked {
-        let Request { client, ask, .. } = *one.request;
-        if ask == ClientRequest::Me {
+    let _ = server.read_requests(&config(), &mut buffer, &mut incoming, &mut out);
+    for one in incoming {
+        let Request { client, ask: request, .. } = *one.request;
+        if request == ClientRequest::Me {
             continue; // with an API key, which `ClientConnection::authenticate` sends
         }
-        if matches!(ask, ClientRequest::Elsewhere { .. }) {
+        if matches!(request, ClientRequest::Elsewhere { .. }) {
             continue; // the zone comes from the client's settings
         }
         let id = match client {
             RetryIdentity::Key(key) => key,
             RetryIdentity::None | RetryIdentity::Session { .. } => ID,
         };
-        let mut said = BytesMut::new();
-        ClientConnection::default().write_request(id, &client, &ask, &mut said);
+        let mut encoded = BytesMut::new();
+        ClientConnection::default().write_request(id, &client, &request, &mut encoded);
         let mut fresh = super::server();
         prove_session(&mut fresh);
-        let (again, _) = read(&mut fresh, &said);
-        assert_eq!(again[0].request.ask, ask);
+        let (again, _) = read(&mut fresh, &encoded);
+        assert_eq!(again[0].request.ask, request);
         assert_eq!(again[0].request.client, client);
     }
     let mut caller = ClientConnection::default();
@@ -48,9 +48,9 @@ fn read_response(out: &mut BytesMut) -> Option<Response> {
 /// Each request of the samples, followed by the next one.
 fn sample_pairs() -> Vec<Vec<u8>> {
     let mut caller = ClientConnection::default();
-    let samples = requests::samples().into_iter().map(|(_, client, ask)| {
+    let samples = requests::samples().into_iter().map(|(_, client, request)| {
         let mut out = BytesMut::new();
-        caller.write_request(ID, &client, &ask, &mut out);
+        caller.write_request(ID, &client, &request, &mut out);
         out.to_vec()
     });
     let samples: Vec<Vec<u8>> = samples.collect();

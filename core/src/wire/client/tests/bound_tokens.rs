@@ -13,22 +13,22 @@ fn key() -> PrivateKey {
     PrivateKey::new([9; 32])
 }
 
-/// What the edge passes on when a client with this key, or without one, sends `ask`.
+/// What the edge passes on when a client with this key, or without one, sends `request`.
 fn send_and_decode(
     server: &mut ServerConnection,
     key: Option<PrivateKey>,
     client: RetryIdentity,
-    ask: &ClientRequest,
+    request: &ClientRequest,
 ) -> IncomingRequest {
     let mut out = BytesMut::new();
-    ClientConnection::with_key(key).write_request(ID, &client, ask, &mut out);
-    let (mut asked, out) = read(server, &out);
+    ClientConnection::with_key(key).write_request(ID, &client, request, &mut out);
+    let (mut incoming, out) = read(server, &out);
     assert!(out.is_empty(), "{:?}", messages(&mut out.clone()));
-    asked.remove(0)
+    incoming.remove(0)
 }
 
-fn granted(server: &mut ServerConnection, asked: &IncomingRequest) -> Token {
-    let ClientRequest::Acquire(acquire) = &asked.request.ask else {
+fn granted(server: &mut ServerConnection, incoming: &IncomingRequest) -> Token {
+    let ClientRequest::Acquire(acquire) = &incoming.request.ask else {
         panic!("a claim");
     };
     let reply = Reply::Decided {
@@ -50,7 +50,7 @@ fn granted(server: &mut ServerConnection, asked: &IncomingRequest) -> Token {
         item: None,
     };
     let mut out = BytesMut::new();
-    assert!(server.write_reply(&config(), asked.number, &reply, &mut out));
+    assert!(server.write_reply(&config(), incoming.number, &reply, &mut out));
     match messages(&mut out).remove(0).message {
         ServerMessage::Decided { token, .. } => token.unwrap(),
         other => panic!("{other:?}"),
@@ -61,11 +61,11 @@ fn granted(server: &mut ServerConnection, asked: &IncomingRequest) -> Token {
 fn a_client_that_names_a_key_gets_a_token_that_is_bound_to_it() {
     let mut server = server();
     let claim = ClientRequest::Acquire(acquire("a", 0));
-    let asked = send_and_decode(&mut server, None, RetryIdentity::Key(ID), &claim);
-    assert_eq!(granted(&mut server, &asked), PLAIN);
-    let asked = send_and_decode(&mut server, Some(key()), RetryIdentity::Key(ID), &claim);
+    let incoming = send_and_decode(&mut server, None, RetryIdentity::Key(ID), &claim);
+    assert_eq!(granted(&mut server, &incoming), PLAIN);
+    let incoming = send_and_decode(&mut server, Some(key()), RetryIdentity::Key(ID), &claim);
     assert_eq!(
-        granted(&mut server, &asked),
+        granted(&mut server, &incoming),
         PLAIN.bound_to(&key().public())
     );
 }
@@ -79,14 +79,14 @@ fn a_client_that_resumes_with_a_key_gets_bound_tokens_again() {
         session: SESSION,
         after,
     });
-    let asked = send_and_decode(&mut server, Some(key()), RetryIdentity::None, &query);
+    let incoming = send_and_decode(&mut server, Some(key()), RetryIdentity::None, &query);
     let reply = Reply::SessionContents {
         contents: Ok(views::session_contents(vec![answers::grant()])),
         tokens: vec![PLAIN],
         slot: Slot::new(3),
     };
     let mut out = BytesMut::new();
-    assert!(server.write_reply(&config(), asked.number, &reply, &mut out));
+    assert!(server.write_reply(&config(), incoming.number, &reply, &mut out));
     let ServerMessage::SessionContents { tokens, .. } = messages(&mut out).remove(0).message else {
         panic!("it was asked for");
     };
@@ -119,20 +119,20 @@ fn a_client_with_a_key_signs_what_it_proves() {
         bound: None,
     };
     let release = ClientRequest::release(proof.clone());
-    let asked = send_and_decode(&mut server(), Some(key()), RetryIdentity::None, &release);
+    let incoming = send_and_decode(&mut server(), Some(key()), RetryIdentity::None, &release);
     let signed = proof
         .signed(&key(), SignedAction::Release { all: false })
         .unwrap();
-    assert_eq!(asked.request.ask, ClientRequest::release(signed.clone()));
+    assert_eq!(incoming.request.ask, ClientRequest::release(signed.clone()));
     // A request that another key signed is not changed.
     let other = Some(PrivateKey::new([8; 32]));
-    let asked = send_and_decode(
+    let incoming = send_and_decode(
         &mut server(),
         other,
         RetryIdentity::None,
         &ClientRequest::release(signed.clone()),
     );
-    assert_eq!(asked.request.ask, ClientRequest::release(signed));
+    assert_eq!(incoming.request.ask, ClientRequest::release(signed));
 }
 
 #[test]
@@ -145,8 +145,8 @@ fn what_is_no_key_is_refused() {
         &ClientRequest::Acquire(acquire("a", 0)),
         &mut out,
     );
-    let (asked, mut out) = read(&mut server(), &out);
-    assert!(asked.is_empty());
+    let (incoming, mut out) = read(&mut server(), &out);
+    assert!(incoming.is_empty());
     let ServerMessage::Rejected(no) = messages(&mut out).remove(0).message else {
         panic!("it is refused");
     };
@@ -156,8 +156,8 @@ fn what_is_no_key_is_refused() {
 #[test]
 fn a_client_with_a_key_signs_its_claim_and_need_not() {
     let claim = ClientRequest::Acquire(acquire("a", 0));
-    let asked = send_and_decode(&mut server(), Some(key()), RetryIdentity::None, &claim);
-    let by = asked.request.claimant.unwrap();
+    let incoming = send_and_decode(&mut server(), Some(key()), RetryIdentity::None, &claim);
+    let by = incoming.request.claimant.unwrap();
     let text = alloc::format!("take \"a\" exclusive {}", key().public());
     assert_eq!(by.key, key().public());
     assert_eq!(by.signature, Some(key().sign_bytes(text.as_bytes())));
@@ -168,8 +168,8 @@ fn a_client_with_a_key_signs_its_claim_and_need_not() {
         ClientConnection::default().write_request(ID, &RetryIdentity::None, &claim, &mut out);
         read(&mut server(), &out)
     };
-    let (asked, _) = with_only(opcodes::UNLOCK_PUBLIC_KEY, &key().public().0);
-    assert_eq!(asked[0].request.claimant, None);
+    let (incoming, _) = with_only(opcodes::UNLOCK_PUBLIC_KEY, &key().public().0);
+    assert_eq!(incoming[0].request.claimant, None);
     let (_, mut out) = with_only(opcodes::UNLOCK_SIGNATURE, &[1; 64]);
     let refusal = messages(&mut out).remove(0).message;
     assert!(matches!(refusal, ServerMessage::Rejected(no) if no.code == codes::MISSING.number));

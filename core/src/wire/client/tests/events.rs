@@ -8,15 +8,15 @@ use crate::query::{Claim, EventId, EventPage, LockEvent, LockEventKind};
 
 /// One event of each kind, and a sign that more was forgotten.
 pub(super) fn event_page() -> EventPage {
-    let transition = |(number, what)| {
-        let is_of_a_ticket = matches!(what, LockEventKind::Waits | LockEventKind::Left);
+    let transition = |(number, kind)| {
+        let is_of_a_ticket = matches!(kind, LockEventKind::Waits | LockEventKind::Left);
         let (fence, ticket) = (Fence::new(17), TicketId::new(12));
         let is_loss = matches!(
-            what,
+            kind,
             LockEventKind::Expired | LockEventKind::Forced | LockEventKind::Killed
         );
         let by_an_operator = matches!(
-            what,
+            kind,
             LockEventKind::Revoked | LockEventKind::Forced | LockEventKind::Killed
         );
         LockEvent {
@@ -26,7 +26,7 @@ pub(super) fn event_page() -> EventPage {
             },
             stamp: ClusterTime::from_nanos(1 << 39),
             key: path("deploy/prod"),
-            what,
+            what: kind,
             claim: if is_of_a_ticket {
                 Claim::Ticket(ticket)
             } else {

@@ -25,7 +25,7 @@ fn samples() -> Vec<(&'static str, ClientRequest, Reply)> {
     let (queue, channel) = (Key::channel("q", None).unwrap(), Key::channel("q", Some(&pairs)).unwrap());
     let (name, group, data) = (String::from("a/b"), Group::from_text("user, kind=1u8").unwrap(), Bytes::from_static(b"\0\xff"));
     let proof = Proof { key: channel.clone(), fence: Fence::new(17), session: None, token: Token([5; 32]), bound: None };
-    let said = |answer| Reply::Decided { answer, token: None, item: None, slot, unheard: None };
+    let decided = |answer| Reply::Decided { answer, token: None, item: None, slot, unheard: None };
     let selector = Selector::parse("name=any").ok();
     let paging = Paging { selector: selector.clone(), order: Order::parse("-name").unwrap(), after: Some(queue.clone()), limit: 7 };
     let view = ItemView { id: item, channel: channel.clone(), data: data.clone(), state: ItemState::Taken, priority: 1, attempts: 2, attempts_max: 0, age_ms: 3, remaining_ms: None, fence: Some(Fence::new(17)), holder: Bytes::from_static(b"bob"), last_failure: None };
@@ -38,22 +38,22 @@ fn samples() -> Vec<(&'static str, ClientRequest, Reply)> {
     let campaign = LockSet::one(Key::from_path("leader").unwrap(), Mode::Exclusive).with_value(Some(data.clone()));
     let taken = Answer::Granted(Grant { parts: LockSet::one(channel.clone(), Mode::Exclusive), ..grant() });
     vec![
-        ("set_limit", ClientRequest::SetLimit { name: name.clone(), group: group.clone(), max: Some(0) }, said(Answer::LimitSet { is_new: true })),
-        ("set_no_maximum", ClientRequest::SetLimit { name: name.clone(), group, max: None }, said(Answer::LimitSet { is_new: false })),
-        ("remove_limit", ClientRequest::RemoveLimit { name: name.clone() }, said(Answer::LimitRemoved { overrides: 2 })),
-        ("push", ClientRequest::Push { channel, data, replace: true, delay_ms: 1, priority: 2, attempts: 0, retries_last: true }, said(Answer::Pushed { item, replaced: true })),
+        ("set_limit", ClientRequest::SetLimit { name: name.clone(), group: group.clone(), max: Some(0) }, decided(Answer::LimitSet { is_new: true })),
+        ("set_no_maximum", ClientRequest::SetLimit { name: name.clone(), group, max: None }, decided(Answer::LimitSet { is_new: false })),
+        ("remove_limit", ClientRequest::RemoveLimit { name: name.clone() }, decided(Answer::LimitRemoved { overrides: 2 })),
+        ("push", ClientRequest::Push { channel, data, replace: true, delay_ms: 1, priority: 2, attempts: 0, retries_last: true }, decided(Answer::Pushed { item, replaced: true })),
         ("take", ClientRequest::Acquire(Acquire::of(take, Lifetime::Static)), Reply::Decided { answer: taken, token: Some(proof.token), item: Some(Box::new(view.clone())), slot, unheard: None }),
-        ("done", ClientRequest::Complete { proof: proof.clone() }, said(Answer::Completed { item })),
-        ("fail", ClientRequest::FailAttempt { proof: proof.clone() }, said(Answer::AttemptFailed { item, retry_ms: Some(0) })),
-        ("fail_last", ClientRequest::FailAttempt { proof: proof.clone() }, said(Answer::AttemptFailed { item, retry_ms: None })),
-        ("retry_item", ClientRequest::RetryItem { queue: queue.clone(), item }, said(Answer::ItemRetried { item })),
-        ("drop_failed_item", ClientRequest::drop_item_in(Some(ItemState::Failed))(queue.clone(), item), said(Answer::ItemDropped { item })),
-        ("drop_item", ClientRequest::DropItem { queue: queue.clone(), item }, said(Answer::ItemDropped { item })),
+        ("done", ClientRequest::Complete { proof: proof.clone() }, decided(Answer::Completed { item })),
+        ("fail", ClientRequest::FailAttempt { proof: proof.clone() }, decided(Answer::AttemptFailed { item, retry_ms: Some(0) })),
+        ("fail_last", ClientRequest::FailAttempt { proof: proof.clone() }, decided(Answer::AttemptFailed { item, retry_ms: None })),
+        ("retry_item", ClientRequest::RetryItem { queue: queue.clone(), item }, decided(Answer::ItemRetried { item })),
+        ("drop_failed_item", ClientRequest::drop_item_in(Some(ItemState::Failed))(queue.clone(), item), decided(Answer::ItemDropped { item })),
+        ("drop_item", ClientRequest::DropItem { queue: queue.clone(), item }, decided(Answer::ItemDropped { item })),
         ("limits", ClientRequest::Read(Query::Limits(LimitQuery { name: Some(name), pairs: Some(pairs), paging: paging.clone() })), Reply::Limits { page: Ok(page(vec![limit, unbounded])), slot, stamp }),
         ("all_limits", ClientRequest::Read(Query::Limits(LimitQuery::default())), Reply::Limits { page: Ok(page(vec![])), slot, stamp }),
         ("items", ClientRequest::Read(Query::Items(ItemQuery { queue: queue.clone(), state: Some(ItemState::Failed), paging: paging.clone() })), Reply::Items { page: page(vec![view, failed]), slot, stamp }),
         ("queues", ClientRequest::Read(Query::Queues(paging)), Reply::Queues { page: page(vec![depth]), slot, stamp }),
-        ("fail_with_cause", ClientRequest::fail_attempt(proof, Some(-9), "no disk".into()), said(Answer::AttemptFailed { item, retry_ms: None })),
+        ("fail_with_cause", ClientRequest::fail_attempt(proof, Some(-9), "no disk".into()), decided(Answer::AttemptFailed { item, retry_ms: None })),
         ("items_with_cause", ClientRequest::Read(Query::Items(ItemQuery { queue, state: None, paging: Paging::default() })), Reply::Items { page: page(vec![with_cause]), slot, stamp }),
         ("claim_with_value", ClientRequest::Acquire(Acquire::of(campaign, Lifetime::Static)), Reply::Decided { answer: Answer::Granted(grant()), token: Some(Token([5; 32])), item: None, slot, unheard: None }),
     ]
@@ -62,11 +62,11 @@ fn samples() -> Vec<(&'static str, ClientRequest, Reply)> {
 #[test]
 fn requests_and_replies_arrive_as_they_were_sent_in_golden_bytes() {
     let mut all = Vec::new();
-    for (name, ask, reply) in samples() {
-        let (mut server, request) = (server(), requests::bytes_of(&RetryIdentity::Key(ID), &ask));
-        let (asked, mut out) = read(&mut server, &request);
-        assert_eq!(asked[0].request.ask, ask, "{name}");
-        assert!(server.write_reply(&config(), asked[0].number, &reply, &mut out));
+    for (name, body, reply) in samples() {
+        let (mut server, request) = (server(), requests::bytes_of(&RetryIdentity::Key(ID), &body));
+        let (incoming, mut out) = read(&mut server, &request);
+        assert_eq!(incoming[0].request.ask, body, "{name}");
+        assert!(server.write_reply(&config(), incoming[0].number, &reply, &mut out));
         all.extend([(name, request), (name, out.clone().freeze())]);
         let message = expected_message(reply, false);
         assert_eq!(messages(&mut out), [Response { id: ID, message }], "{name}");

@@ -9,17 +9,17 @@ use crate::wire::codes::{self, Code};
 
 /// The only refusal that the edge wrote.
 fn refusal(out: &mut BytesMut) -> Rejection {
-    let mut heard = messages(out);
-    assert_eq!(heard.len(), 1);
-    match heard.remove(0).message {
+    let mut received = messages(out);
+    assert_eq!(received.len(), 1);
+    match received.remove(0).message {
         ServerMessage::Rejected(rejection) => rejection,
         message => panic!("a refusal was expected, not {message:?}"),
     }
 }
 
 fn refused_as(bytes: &[u8], code: Code) -> Rejection {
-    let (asked, mut out) = read(&mut server(), bytes);
-    assert_eq!(asked, [], "nothing is asked");
+    let (incoming, mut out) = read(&mut server(), bytes);
+    assert_eq!(incoming, [], "nothing is asked");
     let rejection = refusal(&mut out);
     assert_eq!(rejection.code, code.number, "{}", rejection.text);
     rejection
@@ -35,8 +35,8 @@ fn join(parts: &[&[u8]]) -> Vec<u8> {
 #[test]
 fn the_claim_is_forgotten_when_it_was_made() {
     let mut server = server();
-    let (asked, mut out) = read(&mut server, &join(&[NAME, b"\x70\0\x70\0"]));
-    assert_eq!(asked.len(), 1, "the second has no name");
+    let (incoming, mut out) = read(&mut server, &join(&[NAME, b"\x70\0\x70\0"]));
+    assert_eq!(incoming.len(), 1, "the second has no name");
     assert_eq!(refusal(&mut out).code, codes::MISSING.number);
 }
 
@@ -45,22 +45,22 @@ fn the_session_stays_when_the_claim_was_made() {
     let mut server = server();
     prove_session(&mut server);
     let mut out = BytesMut::new();
-    let ask = ClientRequest::Servers;
+    let request = ClientRequest::Servers;
     let mut caller = ClientConnection::default();
-    caller.write_request(ID, &in_session(1), &ask, &mut out);
+    caller.write_request(ID, &in_session(1), &request, &mut out);
     let first = out.len();
-    caller.write_request(ID, &in_session(2), &ask, &mut out);
+    caller.write_request(ID, &in_session(2), &request, &mut out);
     assert_eq!(out.len() - first, first - 18, "it is not said again");
-    let (asked, _) = read(&mut server, &out);
-    let clients: Vec<_> = asked.iter().map(|one| one.request.client).collect();
+    let (incoming, _) = read(&mut server, &out);
+    let clients: Vec<_> = incoming.iter().map(|one| one.request.client).collect();
     assert_eq!(clients, [in_session(1), in_session(2)]);
     // They apply until they are reset.
-    let (asked, mut out) = read(&mut server, b"\x70\x18\x30\x06\0\0\0\0\0\0\0\x03\x70\x15");
-    assert_eq!(asked, []);
-    let heard = messages(&mut out);
-    assert_eq!(heard[0].message, ServerMessage::Reset);
+    let (incoming, mut out) = read(&mut server, b"\x70\x18\x30\x06\0\0\0\0\0\0\0\x03\x70\x15");
+    assert_eq!(incoming, []);
+    let received = messages(&mut out);
+    assert_eq!(received[0].message, ServerMessage::Reset);
     assert!(
-        matches!(&heard[1].message, ServerMessage::Rejected(no) if no.code == codes::MISSING.number)
+        matches!(&received[1].message, ServerMessage::Rejected(no) if no.code == codes::MISSING.number)
     );
 }
 
@@ -70,12 +70,12 @@ fn streams_do_not_see_each_others_registers() {
     let stream = |number: u8| [0x20, 0x02, 0, 0, 0, number];
     // The name is on stream 1, and the command on stream 2, which has nothing to lock.
     let bytes = join(&[&stream(1), NAME, &stream(2), b"\x70\0"]);
-    let (asked, mut out) = read(&mut server, &bytes);
-    assert_eq!(asked, []);
+    let (incoming, mut out) = read(&mut server, &bytes);
+    assert_eq!(incoming, []);
     assert_eq!(refusal(&mut out).code, codes::MISSING.number);
     // Now the command is on stream 1.
-    let (asked, _) = read(&mut server, &join(&[&stream(1), b"\x70\0"]));
-    assert_eq!(asked.len(), 1);
+    let (incoming, _) = read(&mut server, &join(&[&stream(1), b"\x70\0"]));
+    assert_eq!(incoming.len(), 1);
 }
 
 #[test]
@@ -89,16 +89,16 @@ fn an_unknown_register_is_skipped_and_counted() {
     }
     bytes.extend_from_slice(b"\x8f\xff\x02hi\x9f\xff\0\x02hi\xaf\xff\0\0\0\x02hi");
     bytes.extend_from_slice(b"\xbf\xff\0\0\0\0\0\0\0\x02hi");
-    let (asked, out) = read(&mut server, &join(&[&bytes, NAME, b"\x70\0"]));
-    assert_eq!(asked.len(), 1);
+    let (incoming, out) = read(&mut server, &join(&[&bytes, NAME, b"\x70\0"]));
+    assert_eq!(incoming.len(), 1);
     assert!(out.is_empty());
 }
 
 #[test]
 fn an_unknown_command_is_answered() {
     for number in [b"\x7f\xff", b"\xcf\xff", b"\x70\x02", b"\xff\xff"] {
-        let (asked, mut out) = read(&mut server(), number);
-        assert_eq!(asked, []);
+        let (incoming, mut out) = read(&mut server(), number);
+        assert_eq!(incoming, []);
         let wire = out.clone();
         assert_eq!(refusal(&mut out).code, codes::INVALID_COMMAND.number);
         let named = [&[0x10, 0x02], &number[..]].concat();
@@ -127,10 +127,10 @@ fn a_length_over_its_cap_ends_the_connection_before_its_bytes_come() {
         (b"\x9f\xff\xff\xff", 0x9fff, 0xffff, 1024),
     ];
     for (bytes, command, found, max) in cases {
-        let (mut asked, mut out) = (Vec::new(), BytesMut::new());
+        let (mut incoming, mut out) = (Vec::new(), BytesMut::new());
         let mut buffer = BytesMut::from(bytes);
         let error = server()
-            .read_requests(&config(), &mut buffer, &mut asked, &mut out)
+            .read_requests(&config(), &mut buffer, &mut incoming, &mut out)
             .unwrap_err();
         assert_eq!(
             error,
@@ -148,39 +148,39 @@ fn a_length_over_its_cap_ends_the_connection_before_its_bytes_come() {
 fn a_name_at_its_cap_is_taken() {
     let name = "n".repeat(1024);
     let mut bytes = BytesMut::new();
-    let ask = ClientRequest::Read(Query::Inspect { key: path(&name) });
-    ClientConnection::default().write_request(ID, &RetryIdentity::None, &ask, &mut bytes);
-    assert_eq!(read(&mut server(), &bytes).0[0].request.ask, ask);
+    let request = ClientRequest::Read(Query::Inspect { key: path(&name) });
+    ClientConnection::default().write_request(ID, &RetryIdentity::None, &request, &mut bytes);
+    assert_eq!(read(&mut server(), &bytes).0[0].request.ask, request);
 }
 
 #[test]
 fn there_is_no_stream_64() {
-    let (mut asked, mut out) = (Vec::new(), BytesMut::new());
+    let (mut incoming, mut out) = (Vec::new(), BytesMut::new());
     let mut buffer = BytesMut::from(&b"\x20\x02\0\0\0\x40"[..]);
-    let read = server().read_requests(&config(), &mut buffer, &mut asked, &mut out);
+    let read = server().read_requests(&config(), &mut buffer, &mut incoming, &mut out);
     assert_eq!(read, Err(StreamError::BadStream { found: 64 }));
     assert_eq!(refusal(&mut out).code, codes::BAD_STREAM.number);
-    let (asked, _) = super::read(
+    let (incoming, _) = super::read(
         &mut server(),
         &join(&[b"\x20\x02\0\0\0\x3f", NAME, b"\x70\0"]),
     );
-    assert_eq!(asked.len(), 1, "63 is the last");
+    assert_eq!(incoming.len(), 1, "63 is the last");
 }
 
 #[test]
 fn a_claim_with_something_unserved_in_it_is_never_granted_without_it() {
     // A deadline: nothing must be granted after it. The next claim is valid.
     let bytes = join(&[NAME, b"\x30\x11", &[9; 8], SET_LOCK, NAME, SET_LOCK]);
-    let (asked, mut out) = read(&mut server(), &bytes);
-    assert_eq!(asked.len(), 1);
+    let (incoming, mut out) = read(&mut server(), &bytes);
+    assert_eq!(incoming.len(), 1);
     assert_eq!(refusal(&mut out).code, codes::UNSUPPORTED.number);
 }
 
 #[test]
 fn a_command_that_is_not_served_is_refused_itself_and_not_the_next_one() {
-    let (asked, mut out) = read(&mut server(), &join(&[b"\x70\x1f", NAME, SET_LOCK]));
+    let (incoming, mut out) = read(&mut server(), &join(&[b"\x70\x1f", NAME, SET_LOCK]));
     assert_eq!(refusal(&mut out).code, codes::UNSUPPORTED.number);
-    assert_eq!(asked.len(), 1, "the lock is asked for");
+    assert_eq!(incoming.len(), 1, "the lock is asked for");
 }
 
 const SET_LOCK: &[u8] = b"\x70\0";
@@ -191,8 +191,8 @@ const ADD_KEY: &[u8] = b"\x70\x1d";
 fn keys_are_added_to_a_claim() {
     const OTHER: &[u8] = b"\x90\x05\0\x01y";
     const SHARED: &[u8] = b"\0\0\x01";
-    let both = |ask: &ClientRequest| {
-        let ClientRequest::Acquire(acquire) = ask else {
+    let both = |request: &ClientRequest| {
+        let ClientRequest::Acquire(acquire) = request else {
             panic!("a claim")
         };
         let parts = acquire.parts.iter();
@@ -205,8 +205,8 @@ fn keys_are_added_to_a_claim() {
     for end in [&[OTHER, SET_LOCK][..], &[OTHER, ADD_KEY, SET_LOCK]] {
         let static_life = b"\0\x01\x01";
         let bytes = join(&[&[static_life, NAME, SHARED, ADD_KEY], end].concat());
-        let (asked, _) = read(&mut server(), &bytes);
-        let found = both(&asked[0].request.ask);
+        let (incoming, _) = read(&mut server(), &bytes);
+        let found = both(&incoming[0].request.ask);
         assert_eq!(found, (expected.clone(), Lifetime::Static));
     }
 }
@@ -223,8 +223,8 @@ fn keys_that_are_no_claim_are_refused() {
         .flat_map(|n| [b"\x90\x05\0\x01", &[n + 1][..], ADD_KEY].concat())
         .collect();
     let whole = names.len() / 65 * 64;
-    let (asked, _) = read(&mut server(), &join(&[&names[..whole], SET_LOCK]));
-    assert_eq!(asked.len(), 1, "64 are a claim");
+    let (incoming, _) = read(&mut server(), &join(&[&names[..whole], SET_LOCK]));
+    assert_eq!(incoming.len(), 1, "64 are a claim");
     refused_as(&join(&[&names, SET_LOCK]), code);
     // A million keys take no more memory than one.
     let mut million = server();
@@ -232,8 +232,8 @@ fn keys_that_are_no_claim_are_refused() {
     for _ in 0..1_026 {
         assert!(read(&mut million, &thousand).0.is_empty());
     }
-    let (asked, said) = read(&mut million, &join(&[SET_LOCK]));
-    assert!(asked.is_empty() && !said.is_empty(), "it is refused");
+    let (incoming, response) = read(&mut million, &join(&[SET_LOCK]));
+    assert!(incoming.is_empty() && !response.is_empty(), "it is refused");
     let long = |n: u8| {
         let name = [n; 1024];
         [b"\x90\x05\x04\0", &name[..], ADD_KEY].concat()
@@ -256,16 +256,16 @@ fn a_zone_is_known_by_its_name_as_soon_as_the_configuration_has_it() {
         .apply(at, ClusterTime::ZERO, "", seen, &change);
     let after = Config::from_shared(before.me(), after.unwrap()).unwrap();
     let mut server = server();
-    let mut ask = |config: &Config| {
-        let (mut asked, mut out) = (Vec::new(), BytesMut::new());
+    let mut zone_of = |config: &Config| {
+        let (mut incoming, mut out) = (Vec::new(), BytesMut::new());
         let mut buffer = BytesMut::from(&bytes[..]);
         server
-            .read_requests(config, &mut buffer, &mut asked, &mut out)
+            .read_requests(config, &mut buffer, &mut incoming, &mut out)
             .unwrap();
-        asked.first().map(|asked| asked.request.zone)
+        incoming.first().map(|incoming| incoming.request.zone)
     };
-    assert_eq!(ask(&before), None);
-    assert_eq!(ask(&after), Some(ZoneId::new(1)));
+    assert_eq!(zone_of(&before), None);
+    assert_eq!(zone_of(&after), Some(ZoneId::new(1)));
 }
 
 #[test]
@@ -285,11 +285,11 @@ fn bad_values_are_named_and_the_connection_lives() {
         &join(&[b"\x90\x03\0\x04acme", NAME, b"\x70\0"]),
         codes::UNKNOWN_ZONE,
     );
-    let (asked, _) = read(
+    let (incoming, _) = read(
         &mut server(),
         &join(&[b"\x90\x03\0\x07default", NAME, b"\x70\0"]),
     );
-    assert_eq!(asked.len(), 1);
+    assert_eq!(incoming.len(), 1);
 }
 
 #[test]
@@ -298,7 +298,7 @@ fn only_a_client_that_proved_a_session_uses_it() {
         session: SESSION,
         after: Fence::default(),
     };
-    let asks = [
+    let bodies = [
         (RetryIdentity::None, ClientRequest::Read(contents)),
         (in_session(1), ClientRequest::Acquire(acquire("x", 0))),
         (
@@ -310,31 +310,31 @@ fn only_a_client_that_proved_a_session_uses_it() {
             ClientRequest::CloseSession { session: SESSION },
         ),
     ];
-    for (client, ask) in asks {
-        let bytes = requests::bytes_of(&client, &ask);
+    for (client, request) in bodies {
+        let bytes = requests::bytes_of(&client, &request);
         refused_as(&bytes, codes::UNPROVED_SESSION);
         let mut server = server();
         prove_session(&mut server);
-        assert_eq!(read(&mut server, &bytes).0[0].request.ask, ask);
+        assert_eq!(read(&mut server, &bytes).0[0].request.ask, request);
     }
 }
 
 #[test]
 fn a_wrong_secret_proves_nothing() {
     let mut server = server();
-    let ask = ClientRequest::Resume {
+    let request = ClientRequest::Resume {
         session: SESSION,
         secret: Token([0; 32]),
     };
-    let (asked, mut out) = read(&mut server, &requests::bytes_of(&RetryIdentity::None, &ask));
+    let (incoming, mut out) = read(&mut server, &requests::bytes_of(&RetryIdentity::None, &request));
     let failed = Reply::Failed(Failure::BadProof);
-    server.write_reply(&config(), asked[0].number, &failed, &mut out);
+    server.write_reply(&config(), incoming[0].number, &failed, &mut out);
     let keep_alive = ClientRequest::KeepAlive { session: SESSION };
-    let (asked, mut out) = read(
+    let (incoming, mut out) = read(
         &mut server,
         &requests::bytes_of(&RetryIdentity::None, &keep_alive),
     );
-    assert_eq!(asked, []);
+    assert_eq!(incoming, []);
     assert_eq!(refusal(&mut out).code, codes::UNPROVED_SESSION.number);
 }
 
@@ -342,14 +342,14 @@ fn a_wrong_secret_proves_nothing() {
 fn one_request_too_many_is_busy_and_one_answer_makes_room() {
     let mut server = server();
     let request = join(&[NAME, b"\x70\x13"]);
-    let (asked, out) = read(&mut server, &request.repeat(REQUESTS_MAX));
-    assert_eq!(asked.len(), REQUESTS_MAX);
+    let (incoming, out) = read(&mut server, &request.repeat(REQUESTS_MAX));
+    assert_eq!(incoming.len(), REQUESTS_MAX);
     assert!(out.is_empty());
     let (more, mut out) = read(&mut server, &request);
     assert_eq!(more, []);
     assert_eq!(refusal(&mut out).code, codes::BUSY.number);
     let failed = Reply::Failed(Failure::NoQuorum);
-    server.write_reply(&config(), asked[7].number, &failed, &mut out);
+    server.write_reply(&config(), incoming[7].number, &failed, &mut out);
     assert_eq!(read(&mut server, &request).0.len(), 1);
 }
 
@@ -364,7 +364,7 @@ fn a_connection_has_at_most_64_sessions() {
     };
     let open = requests::bytes_of(&RetryIdentity::None, &open);
     for number in 1..=64 {
-        let (asked, mut out) = read(&mut server, &open);
+        let (incoming, mut out) = read(&mut server, &open);
         let answer = crate::protocol::answer::Answer::SessionOpened {
             session: SessionId::new(number),
             ttl_ms: 1000,
@@ -376,10 +376,10 @@ fn a_connection_has_at_most_64_sessions() {
             unheard: None,
             item: None,
         };
-        server.write_reply(&config(), asked[0].number, &reply, &mut out);
+        server.write_reply(&config(), incoming[0].number, &reply, &mut out);
     }
-    let (asked, mut out) = read(&mut server, &open);
-    assert_eq!(asked, []);
+    let (incoming, mut out) = read(&mut server, &open);
+    assert_eq!(incoming, []);
     assert_eq!(refusal(&mut out).code, codes::BUSY.number);
 }
 
@@ -391,13 +391,13 @@ fn a_client_of_another_cluster_is_told() {
     caller.write_hello(ID, ClusterId([8; 16]), &mut out);
     caller.write_ping(ID, &mut out);
     let (_, mut out) = read(&mut server(), &out);
-    let heard = messages(&mut out);
-    assert!(matches!(heard[0].message, ServerMessage::Hello { .. }));
+    let received = messages(&mut out);
+    assert!(matches!(received[0].message, ServerMessage::Hello { .. }));
     assert!(
-        matches!(&heard[1].message, ServerMessage::Rejected(no) if no.code == codes::WRONG_CLUSTER.number)
+        matches!(&received[1].message, ServerMessage::Rejected(no) if no.code == codes::WRONG_CLUSTER.number)
     );
-    assert_eq!(heard[2].message, ServerMessage::Pong);
-    assert!(heard.iter().all(|one| one.id == ID));
+    assert_eq!(received[2].message, ServerMessage::Pong);
+    assert!(received.iter().all(|one| one.id == ID));
 }
 
 #[test]
@@ -424,30 +424,30 @@ fn a_connection_has_at_most_64_sessions_however_fast_it_asks() {
     let mut server = server();
     let resume = |server: &mut ServerConnection, number| {
         let mut out = BytesMut::new();
-        let ask = ClientRequest::Resume {
+        let request = ClientRequest::Resume {
             session: SessionId::new(number),
             secret: Token([3; 32]),
         };
         ClientConnection::default().write_request(
             RequestId::new(number),
             &RetryIdentity::None,
-            &ask,
+            &request,
             &mut out,
         );
-        let (asked, mut out) = read(server, &out);
-        let is_asked = asked.first().map(|asked| asked.number);
-        is_asked.ok_or_else(|| refusal(&mut out).code)
+        let (incoming, mut out) = read(server, &out);
+        let accepted = incoming.first().map(|incoming| incoming.number);
+        accepted.ok_or_else(|| refusal(&mut out).code)
     };
     let busy = Err(codes::BUSY.number);
     let most = SESSIONS_MAX as u128;
-    let asked: Vec<u64> = (1..=most).flat_map(|n| resume(&mut server, n)).collect();
-    assert_eq!(asked.len(), SESSIONS_MAX);
+    let incoming: Vec<u64> = (1..=most).flat_map(|n| resume(&mut server, n)).collect();
+    assert_eq!(incoming.len(), SESSIONS_MAX);
     assert_eq!(resume(&mut server, most + 1), busy, "none is answered");
     // A session that could not be resumed frees its place for another one. The others keep theirs.
     let mut out = BytesMut::new();
     let gone = Reply::Failed(Failure::NoQuorum);
-    assert!(server.write_reply(&config(), asked[0], &gone, &mut out));
-    for number in &asked[1..] {
+    assert!(server.write_reply(&config(), incoming[0], &gone, &mut out));
+    for number in &incoming[1..] {
         assert!(server.write_reply(&config(), *number, &Reply::Resumed, &mut out));
     }
     assert!(resume(&mut server, most + 2).is_ok());

@@ -70,9 +70,9 @@ fn write() -> Write {
     }
 }
 
-fn explain(ask: ClientRequest, is_stale: bool) -> ClientRequest {
-    let ask = Box::new(ask);
-    ClientRequest::Explain { ask, is_stale }
+fn explain(request: ClientRequest, is_stale: bool) -> ClientRequest {
+    let request = Box::new(request);
+    ClientRequest::Explain { ask: request, is_stale }
 }
 
 fn all() -> Scope {
@@ -179,9 +179,9 @@ fn queries() -> Vec<(&'static str, RetryIdentity, ClientRequest)> {
     ]
 }
 
-pub(super) fn bytes_of(client: &RetryIdentity, ask: &ClientRequest) -> Bytes {
+pub(super) fn bytes_of(client: &RetryIdentity, request: &ClientRequest) -> Bytes {
     let mut out = BytesMut::new();
-    ClientConnection::default().write_request(ID, client, ask, &mut out);
+    ClientConnection::default().write_request(ID, client, request, &mut out);
     out.freeze()
 }
 
@@ -189,7 +189,7 @@ pub(super) fn bytes_of(client: &RetryIdentity, ask: &ClientRequest) -> Bytes {
 fn the_bytes_are_the_golden_ones() {
     let golden = include_str!("../../../../../tests/vectors/client_requests.txt");
     let samples = samples().into_iter();
-    let samples = samples.map(|(name, client, ask)| (name, bytes_of(&client, &ask)));
+    let samples = samples.map(|(name, client, request)| (name, bytes_of(&client, &request)));
     let samples = samples.chain([
         ("authenticate", users::authenticate()),
         ("on_behalf_of", users::on_behalf_of()),
@@ -202,10 +202,10 @@ fn every_request_is_heard_as_it_was_said() {
     let trace = TraceId(0x4bf9_2f35_77b3_4da6_a3ce_929d_0e0e_4736);
     let (mut server, mut caller) = (server(), ClientConnection::default().with_trace(trace));
     prove_session(&mut server);
-    for (name, client, ask) in samples() {
-        let mut said = BytesMut::new();
-        caller.write_request(ID, &client, &ask, &mut said);
-        let (asked, out) = read(&mut server, &said);
+    for (name, client, body) in samples() {
+        let mut encoded = BytesMut::new();
+        caller.write_request(ID, &client, &body, &mut encoded);
+        let (incoming, out) = read(&mut server, &encoded);
         assert!(out.is_empty(), "{name}");
         let request = Request {
             zone: ZoneId::new(0),
@@ -216,32 +216,32 @@ fn every_request_is_heard_as_it_was_said() {
             from: None,
             claimant: None,
             timing: RequestTiming::default(),
-            ask,
+            ask: body,
         };
-        assert_eq!(asked.len(), 1, "{name}");
-        assert_eq!(*asked[0].request, request, "{name}");
+        assert_eq!(incoming.len(), 1, "{name}");
+        assert_eq!(*incoming[0].request, request, "{name}");
     }
 }
 
 #[test]
 fn requests_come_out_of_a_stream_however_it_is_cut() {
     let (mut stream, mut caller) = (BytesMut::new(), ClientConnection::default());
-    for (_, client, ask) in samples() {
-        caller.write_request(ID, &client, &ask, &mut stream);
+    for (_, client, request) in samples() {
+        caller.write_request(ID, &client, &request, &mut stream);
     }
     for piece in [1, 3, 50] {
         let mut server = server();
         prove_session(&mut server);
-        let (mut buffer, mut asked, mut out) = (BytesMut::new(), Vec::new(), BytesMut::new());
+        let (mut buffer, mut incoming, mut out) = (BytesMut::new(), Vec::new(), BytesMut::new());
         for bytes in stream.chunks(piece) {
             buffer.extend_from_slice(bytes);
             server
-                .read_requests(&config(), &mut buffer, &mut asked, &mut out)
+                .read_requests(&config(), &mut buffer, &mut incoming, &mut out)
                 .unwrap();
         }
-        let heard: Vec<_> = asked.into_iter().map(|one| one.request.ask).collect();
-        let said: Vec<_> = samples().into_iter().map(|(_, _, ask)| ask).collect();
-        assert_eq!(heard, said, "in pieces of {piece}");
+        let received: Vec<_> = incoming.into_iter().map(|one| one.request.ask).collect();
+        let sent: Vec<_> = samples().into_iter().map(|(_, _, request)| request).collect();
+        assert_eq!(received, sent, "in pieces of {piece}");
         assert!(out.is_empty() && buffer.is_empty());
     }
 }
@@ -249,19 +249,19 @@ fn requests_come_out_of_a_stream_however_it_is_cut() {
 #[test]
 fn what_is_not_said_has_a_default() {
     let bytes = b"\x90\x05\0\x03a/b\x70\0";
-    let (asked, _) = read(&mut server(), bytes);
+    let (incoming, _) = read(&mut server(), bytes);
     let expected = Acquire {
         life: Lifetime::Lease { ttl_ms: 30_000 },
         holder: Bytes::new(),
         ..acquire("a/b", 0)
     };
-    assert_eq!(asked[0].request.ask, ClientRequest::Acquire(expected));
-    assert_eq!(asked[0].request.client, RetryIdentity::None);
+    assert_eq!(incoming[0].request.ask, ClientRequest::Acquire(expected));
+    assert_eq!(incoming[0].request.client, RetryIdentity::None);
 
     // 5 s with the command of the first protocol, and a wait without an end.
     let bytes = b"\x90\x05\0\x03a/b\x20\0\0\0\0\x05\x70\x01";
-    let (asked, _) = read(&mut server(), bytes);
-    let ClientRequest::Acquire(acquire) = &asked[0].request.ask else {
+    let (incoming, _) = read(&mut server(), bytes);
+    let ClientRequest::Acquire(acquire) = &incoming[0].request.ask else {
         panic!("a claim was made");
     };
     assert_eq!(acquire.life, Lifetime::Lease { ttl_ms: 5_000 });
@@ -271,17 +271,17 @@ fn what_is_not_said_has_a_default() {
 /// A client that takes a lock from its holder must confirm that it knows the consequences.
 #[test]
 fn what_is_not_said_to_be_hard_is_not_taken() {
-    let mut said = bytes_of(
+    let mut encoded = bytes_of(
         &RetryIdentity::None,
         &ClientRequest::Force(force_by("olga")),
     )
     .to_vec();
-    let hard = said.windows(3).position(|bytes| bytes == [0, 0x0e, 1]);
-    said[hard.unwrap() + 2] = 0;
-    let (asked, mut out) = read(&mut server(), &said);
-    assert!(asked.is_empty());
-    let heard = messages(&mut out);
-    let ServerMessage::Rejected(rejection) = &heard[0].message else {
+    let hard = encoded.windows(3).position(|bytes| bytes == [0, 0x0e, 1]);
+    encoded[hard.unwrap() + 2] = 0;
+    let (incoming, mut out) = read(&mut server(), &encoded);
+    assert!(incoming.is_empty());
+    let received = messages(&mut out);
+    let ServerMessage::Rejected(rejection) = &received[0].message else {
         panic!("it is refused");
     };
     assert_eq!(rejection.code, codes::BAD_VALUE.number);

@@ -45,7 +45,7 @@ fn replies() -> Vec<(&'static str, Reply)> {
         target: DeniedTarget::Lock(path("billing/7")),
         zone: "default".into(),
     };
-    let unauthenticated = |why| failed(Failure::Unauthenticated(why));
+    let unauthenticated = |reason| failed(Failure::Unauthenticated(reason));
     alloc::vec![
         ("authenticated", me),
         ("no_credentials", unauthenticated(Unauthenticated::Nothing)),
@@ -63,8 +63,8 @@ fn replies() -> Vec<(&'static str, Reply)> {
 pub(super) fn answers() -> Vec<(&'static str, Bytes)> {
     let answer = |(name, reply): (&'static str, Reply)| {
         let (mut server, mut out) = (server(), BytesMut::new());
-        let (asked, _) = read(&mut server, &authenticate());
-        assert!(server.write_reply(&config(), asked[0].number, &reply, &mut out));
+        let (incoming, _) = read(&mut server, &authenticate());
+        assert!(server.write_reply(&config(), incoming[0].number, &reply, &mut out));
         (name, out.freeze())
     };
     replies().into_iter().map(answer).collect()
@@ -82,24 +82,24 @@ fn what_follows_an_unreadable_api_key_is_asked_with_an_unknown_one() {
         &ClientRequest::Servers,
         &mut next,
     );
-    let (asked, _) = read(&mut server, &next);
+    let (incoming, _) = read(&mut server, &next);
     let unknown = Principal::Key(KeyHash::default());
-    assert_eq!(asked[0].request.principal, unknown);
+    assert_eq!(incoming[0].request.principal, unknown);
 }
 
 #[test]
 fn what_follows_an_api_key_is_asked_as_its_user() {
-    let (mut server, mut said) = (server(), BytesMut::new());
+    let (mut server, mut encoded) = (server(), BytesMut::new());
     let mut caller = ClientConnection::default();
-    caller.write_request(ID, &RetryIdentity::None, &ClientRequest::Servers, &mut said);
-    said.extend_from_slice(&authenticate());
-    caller.write_request(ID, &RetryIdentity::None, &ClientRequest::Servers, &mut said);
-    let (asked, out) = read(&mut server, &said);
+    caller.write_request(ID, &RetryIdentity::None, &ClientRequest::Servers, &mut encoded);
+    encoded.extend_from_slice(&authenticate());
+    caller.write_request(ID, &RetryIdentity::None, &ClientRequest::Servers, &mut encoded);
+    let (incoming, out) = read(&mut server, &encoded);
     assert!(out.is_empty());
     let key = Principal::Key(KeyHash::of(API_KEY));
-    let found = asked.iter();
+    let found = incoming.iter();
     let found: Vec<_> = found
-        .map(|asked| (asked.request.principal, &asked.request.ask))
+        .map(|incoming| (incoming.request.principal, &incoming.request.ask))
         .collect();
     let expected = [
         (Principal::Local, &ClientRequest::Servers),
@@ -114,17 +114,17 @@ fn what_follows_an_api_key_is_asked_as_its_user() {
 fn a_caller_says_its_api_key_before_all_else() {
     let api_key = ApiKey(API_KEY.into());
     assert!(!format!("{api_key:?}").contains("5f0c"));
-    let (mut caller, mut said) = (
+    let (mut caller, mut encoded) = (
         ClientConnection::default().with_api_key(&api_key),
         BytesMut::new(),
     );
     for _ in 0..2 {
-        caller.write_request(ID, &RetryIdentity::None, &ClientRequest::Servers, &mut said);
+        caller.write_request(ID, &RetryIdentity::None, &ClientRequest::Servers, &mut encoded);
     }
-    let (asked, _) = read(&mut server(), &said);
-    let asks: Vec<_> = asked.iter().map(|asked| &asked.request.ask).collect();
+    let (incoming, _) = read(&mut server(), &encoded);
+    let requests: Vec<_> = incoming.iter().map(|incoming| &incoming.request.ask).collect();
     assert_eq!(
-        asks,
+        requests,
         [
             &ClientRequest::Me,
             &ClientRequest::Servers,
@@ -132,7 +132,7 @@ fn a_caller_says_its_api_key_before_all_else() {
         ]
     );
     let key = Principal::Key(KeyHash::of(API_KEY));
-    assert!(asked.iter().all(|asked| asked.request.principal == key));
+    assert!(incoming.iter().all(|incoming| incoming.request.principal == key));
 }
 
 /// A server without a leader or in a hurry has not looked at the API key.
@@ -153,25 +153,25 @@ fn only_an_answer_about_the_api_key_makes_a_client_known() {
         (Failure::NoQuorum, true),
     ];
     let (mut server, mut caller) = (server(), ClientConnection::default());
-    let mut said = BytesMut::from(&authenticate()[..]);
+    let mut encoded = BytesMut::from(&authenticate()[..]);
     for _ in 1..cases.len() {
-        caller.write_request(ID, &RetryIdentity::None, &ClientRequest::Servers, &mut said);
+        caller.write_request(ID, &RetryIdentity::None, &ClientRequest::Servers, &mut encoded);
     }
-    let (asked, _) = read(&mut server, &said);
-    assert_eq!(asked.len(), cases.len());
-    for (asked, (failure, is_anonymous)) in asked.iter().zip(cases) {
+    let (incoming, _) = read(&mut server, &encoded);
+    assert_eq!(incoming.len(), cases.len());
+    for (incoming, (failure, is_anonymous)) in incoming.iter().zip(cases) {
         let reply = failed(failure);
-        assert!(server.write_reply(&config(), asked.number, &reply, &mut BytesMut::new()));
+        assert!(server.write_reply(&config(), incoming.number, &reply, &mut BytesMut::new()));
         assert_eq!(server.is_anonymous(), is_anonymous, "{reply:?}");
     }
 }
 
 #[test]
 fn a_key_is_missed() {
-    let mut said = BytesMut::new();
-    put_execute(&mut said, opcodes::AUTHENTICATE);
-    let (asked, mut out) = read(&mut server(), &said);
-    assert!(asked.is_empty());
+    let mut encoded = BytesMut::new();
+    put_execute(&mut encoded, opcodes::AUTHENTICATE);
+    let (incoming, mut out) = read(&mut server(), &encoded);
+    assert!(incoming.is_empty());
     match &messages(&mut out)[0].message {
         ServerMessage::Rejected(no) => assert_eq!(no.code, codes::MISSING.number),
         other => panic!("{other:?}"),
@@ -180,11 +180,11 @@ fn a_key_is_missed() {
 
 #[test]
 fn a_client_is_told_its_user_or_why_authentication_failed() {
-    let heard = answers().into_iter().map(|(name, bytes)| {
-        let mut heard = messages(&mut BytesMut::from(&bytes[..]));
-        (name, heard.remove(0).message)
+    let received = answers().into_iter().map(|(name, bytes)| {
+        let mut received = messages(&mut BytesMut::from(&bytes[..]));
+        (name, received.remove(0).message)
     });
-    for ((name, message), (_, reply)) in heard.zip(replies()) {
+    for ((name, message), (_, reply)) in received.zip(replies()) {
         match (message, reply) {
             (ServerMessage::Authenticated { user, slot }, _) => {
                 assert_eq!((&*user, slot), ("ci", Slot::new(99)));
@@ -203,37 +203,37 @@ fn a_client_is_told_its_user_or_why_authentication_failed() {
 /// that exists.
 #[test]
 fn a_user_does_not_hear_from_the_protocol_which_zones_there_are() {
-    let mut said = BytesMut::from(&authenticate()[..]);
+    let mut encoded = BytesMut::from(&authenticate()[..]);
     let mut caller = ClientConnection::default().in_zone("other");
     caller.write_request(
         ID,
         &RetryIdentity::None,
         &ClientRequest::Acquire(acquire("a", 0)),
-        &mut said,
+        &mut encoded,
     );
-    let (asked, out) = read(&mut server(), &said);
+    let (incoming, out) = read(&mut server(), &encoded);
     assert!(out.is_empty());
     let zone = "other".into();
-    let ask = Box::new(ClientRequest::Acquire(acquire("a", 0)));
-    assert_eq!(asked[1].request.ask, ClientRequest::Elsewhere { zone, ask });
+    let request = Box::new(ClientRequest::Acquire(acquire("a", 0)));
+    assert_eq!(incoming[1].request.ask, ClientRequest::Elsewhere { zone, ask: request });
 }
 
 /// A service says it once on each connection, and the server keeps it.
 #[test]
 fn a_caller_says_on_whose_behalf_it_asks() {
-    let (mut caller, mut said) = (
+    let (mut caller, mut encoded) = (
         ClientConnection::default().on_behalf_of("alice"),
         BytesMut::new(),
     );
     for _ in 0..2 {
-        caller.write_request(ID, &RetryIdentity::None, &ClientRequest::Servers, &mut said);
+        caller.write_request(ID, &RetryIdentity::None, &ClientRequest::Servers, &mut encoded);
     }
-    put_text(&mut said, opcodes::ON_BEHALF_OF, b"");
-    caller.write_request(ID, &RetryIdentity::None, &ClientRequest::Servers, &mut said);
-    let (asked, _) = read(&mut server(), &said);
-    let others: Vec<_> = asked
+    put_text(&mut encoded, opcodes::ON_BEHALF_OF, b"");
+    caller.write_request(ID, &RetryIdentity::None, &ClientRequest::Servers, &mut encoded);
+    let (incoming, _) = read(&mut server(), &encoded);
+    let others: Vec<_> = incoming
         .iter()
-        .map(|asked| asked.request.on_behalf_of.as_deref())
+        .map(|incoming| incoming.request.on_behalf_of.as_deref())
         .collect();
     assert_eq!(others, [Some("alice"), Some("alice"), None]);
 }

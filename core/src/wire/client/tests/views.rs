@@ -78,23 +78,23 @@ pub(super) fn lock_with_priority() -> LockView {
 
 /// A lock with a gate but no data.
 pub(super) fn gated_lock() -> LockView {
-    let card = lock_with_metadata().card.map(|card| MetadataView {
+    let metadata = lock_with_metadata().card.map(|metadata| MetadataView {
         version: Version::default(),
         value: Bytes::new(),
         fence: Fence::default(),
         gate: Fence::new(17),
         labels: Tags::NONE,
-        ..card
+        ..metadata
     });
     LockView {
-        card,
+        card: metadata,
         ..lock_with_metadata()
     }
 }
 
 /// A lock with data.
 pub(super) fn lock_with_metadata() -> LockView {
-    let card = MetadataView {
+    let metadata = MetadataView {
         version: Version::new(4097),
         value: Bytes::from_static(b"10.0.0.7"),
         fence: Fence::new(17),
@@ -103,7 +103,7 @@ pub(super) fn lock_with_metadata() -> LockView {
         taints: Tags::NONE,
     };
     LockView {
-        card: Some(card),
+        card: Some(metadata),
         ..free_lock()
     }
 }

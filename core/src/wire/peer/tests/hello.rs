@@ -129,12 +129,12 @@ fn founder() -> BootstrapMessage {
 #[test]
 fn a_cluster_that_stands_lets_only_those_found_it_that_it_began_with() {
     let node = NodeId::new(2);
-    let mut door = handshake(1);
+    let mut local = handshake(1);
     let stands = HelloRefusal::Stands { node };
-    assert_eq!(door.answer_founder(&founder()), Err(stands));
+    assert_eq!(local.answer_founder(&founder()), Err(stands));
     let (expected, found) = (Incarnation::new(102), Incarnation::new(103));
-    door.restore_incarnation(node, expected, Boot::new(0));
-    let answer = door.answer_founder(&founder()).unwrap();
+    local.restore_incarnation(node, expected, Boot::new(0));
+    let answer = local.answer_founder(&founder()).unwrap();
     assert_eq!(answer.stage, BootstrapStage::Founded(expected));
     assert_eq!(
         (answer.node, answer.incarnation),
@@ -149,10 +149,10 @@ fn a_cluster_that_stands_lets_only_those_found_it_that_it_began_with() {
         expected,
         found,
     };
-    assert_eq!(door.answer_founder(&wiped), Err(refusal));
-    door.set_config(config_after_changes(&[Change::Remove { node }]));
+    assert_eq!(local.answer_founder(&wiped), Err(refusal));
+    local.set_config(config_after_changes(&[Change::Remove { node }]));
     assert_eq!(
-        door.answer_founder(&founder()),
+        local.answer_founder(&founder()),
         Ok(answer),
         "it leaves, and is told so by the log"
     );
@@ -160,7 +160,7 @@ fn a_cluster_that_stands_lets_only_those_found_it_that_it_began_with() {
         cluster: ClusterId([8; 16]),
         ..founder()
     };
-    let refused = door.answer_founder(&strange);
+    let refused = local.answer_founder(&strange);
     assert!(matches!(refused, Err(HelloRefusal::Cluster { .. })));
 }
 
@@ -182,14 +182,14 @@ fn founders_out_of_order_are_no_frame() {
 
 #[test]
 fn a_member_comes_in_and_comes_in_again() {
-    let mut door = handshake(1);
-    assert_eq!(door.admit(&hello()), Ok(()));
-    assert_eq!(door.admit(&hello()), Ok(()));
+    let mut local = handshake(1);
+    assert_eq!(local.admit(&hello()), Ok(()));
+    assert_eq!(local.admit(&hello()), Ok(()));
     let restarted = Hello {
         boot: Boot::new(6),
         ..hello()
     };
-    assert_eq!(door.admit(&restarted), Ok(()));
+    assert_eq!(local.admit(&restarted), Ok(()));
 }
 
 #[test]
@@ -208,14 +208,14 @@ fn the_level_of_a_hello_stands_in_the_header_and_changes_nothing_else() {
 
 #[test]
 fn a_server_that_has_stored_a_level_refuses_peers_that_do_not_know_it() {
-    let (mut door, older) = (handshake(1), changed(|hello| hello.level = 0));
-    assert_eq!(door.admit(&older), Ok(()));
-    door.require_level(Level::SENDER_TIME);
+    let (mut local, older) = (handshake(1), changed(|hello| hello.level = 0));
+    assert_eq!(local.admit(&older), Ok(()));
+    local.require_level(Level::SENDER_TIME);
     let (expected, found) = (3, 2);
     let refusal = HelloRefusal::Version { expected, found };
-    assert_eq!(door.admit(&older), Err(refusal));
-    assert_eq!(door.admit(&hello()), Ok(()));
-    assert_eq!(door.admit(&changed(|hello| hello.level += 1)), Ok(()));
+    assert_eq!(local.admit(&older), Err(refusal));
+    assert_eq!(local.admit(&hello()), Ok(()));
+    assert_eq!(local.admit(&changed(|hello| hello.level += 1)), Ok(()));
 }
 
 fn changed(change: impl Fn(&mut Hello)) -> Hello {
@@ -280,25 +280,25 @@ fn config_after_change(at: u64, location: &str) -> Config {
 
 #[test]
 fn a_fork_is_refused() {
-    let mut door = handshake(1);
-    door.set_config(config_after_change(9, "here"));
+    let mut local = handshake(1);
+    local.set_config(config_after_change(9, "here"));
     let (expected, found) = (
         config_after_change(9, "here").shared().version(),
         config_after_change(9, "there").shared().version(),
     );
     let forked = changed(|hello| hello.mark = found);
     let refusal = HelloRefusal::Forked { expected, found };
-    assert_eq!(door.admit(&forked), Err(refusal));
+    assert_eq!(local.admit(&forked), Err(refusal));
 }
 
 #[test]
 fn one_that_is_behind_or_ahead_comes_in() {
-    let mut door = handshake(1);
+    let mut local = handshake(1);
     let ahead = changed(|hello| hello.mark = config_after_change(9, "here").shared().version());
-    assert_eq!(door.admit(&ahead), Ok(()));
-    door.set_config(config_after_change(9, "here"));
-    assert_eq!(door.admit(&hello()), Ok(()));
-    assert_eq!(door.admit(&ahead), Ok(()));
+    assert_eq!(local.admit(&ahead), Ok(()));
+    local.set_config(config_after_change(9, "here"));
+    assert_eq!(local.admit(&hello()), Ok(()));
+    assert_eq!(local.admit(&ahead), Ok(()));
 }
 
 /// Server 1's view of the cluster after these changes, one in each slot.
@@ -324,14 +324,14 @@ fn joining(role: Role) -> Change {
 fn one_that_was_a_member_hears_that_it_is_not_any_more() {
     let node = NodeId::new(4);
     let gone = config_after_changes(&[joining(Role::Observer), Change::Remove { node }]);
-    let mut door = handshake(1);
-    door.set_config(gone);
+    let mut local = handshake(1);
+    local.set_config(gone);
     let four = changed(|hello| hello.node = node);
-    assert_eq!(door.admit(&four), Err(HelloRefusal::Removed { node }));
+    assert_eq!(local.admit(&four), Err(HelloRefusal::Removed { node }));
     // No server ever had this number.
     let node = NodeId::new(5);
     let five = changed(|hello| hello.node = node);
-    assert_eq!(door.admit(&five), Err(HelloRefusal::UnknownMember { node }));
+    assert_eq!(local.admit(&five), Err(HelloRefusal::UnknownMember { node }));
 }
 
 #[test]
@@ -347,34 +347,34 @@ fn a_joining_server_connects_once_it_is_admitted() {
     let Change::Add(member) = joining(Role::Observer) else {
         unreachable!("it adds")
     };
-    let asked = [
+    let changes = [
         invite,
         Change::Join {
             secret_hash,
             member,
         },
     ];
-    let mut door = handshake(1);
-    door.set_config(config_after_changes(&asked));
+    let mut local = handshake(1);
+    local.set_config(config_after_changes(&changes));
     let four = changed(|hello| hello.node = node);
-    assert_eq!(door.admit(&four), Err(HelloRefusal::NotApproved { node }));
+    assert_eq!(local.admit(&four), Err(HelloRefusal::NotApproved { node }));
     // It may have been admitted since then, by a change that only it knows of.
     let later = changed(|hello| {
         (hello.node, hello.mark) = (node, config_after_change(99, "here").shared().version())
     });
-    assert_eq!(door.admit(&later), Ok(()));
-    let [invite, join] = asked;
-    door.set_config(config_after_changes(&[
+    assert_eq!(local.admit(&later), Ok(()));
+    let [invite, join] = changes;
+    local.set_config(config_after_changes(&[
         invite,
         join,
         Change::Approve { node },
     ]));
-    assert_eq!(door.admit(&four), Ok(()));
+    assert_eq!(local.admit(&four), Ok(()));
 }
 
 #[test]
 fn a_server_that_was_away_admits_a_member_that_only_the_others_know() {
-    let mut door = handshake(1);
+    let mut local = handshake(1);
     let newer = config_after_changes(&[joining(Role::Voter)])
         .shared()
         .version();
@@ -385,12 +385,12 @@ fn a_server_that_was_away_admits_a_member_that_only_the_others_know() {
             hello.incarnation = Incarnation::new(incarnation);
         })
     };
-    assert_eq!(door.admit(&four(4)), Ok(()));
+    assert_eq!(local.admit(&four(4)), Ok(()));
     // Nothing about it is stored before it is known that there is such a member.
-    assert_eq!(door.admit(&four(5)), Ok(()));
-    door.set_config(config_after_changes(&[joining(Role::Voter)]));
-    assert_eq!(door.admit(&four(5)), Ok(()));
-    let refused = door.admit(&four(4));
+    assert_eq!(local.admit(&four(5)), Ok(()));
+    local.set_config(config_after_changes(&[joining(Role::Voter)]));
+    assert_eq!(local.admit(&four(5)), Ok(()));
+    let refused = local.admit(&four(4));
     assert!(
         matches!(refused, Err(HelloRefusal::Incarnation { .. })),
         "{refused:?}"
@@ -399,11 +399,11 @@ fn a_server_that_was_away_admits_a_member_that_only_the_others_know() {
 
 #[test]
 fn a_second_server_is_called_so_even_if_its_list_differs() {
-    let mut door = handshake(1);
-    assert_eq!(door.admit(&hello()), Ok(()));
+    let mut local = handshake(1);
+    assert_eq!(local.admit(&hello()), Ok(()));
     let mut second = changed(|hello| hello.mark = config_version(0, 11));
     second.incarnation = Incarnation::new(9);
-    let refused = door.admit(&second);
+    let refused = local.admit(&second);
     assert!(
         matches!(refused, Err(HelloRefusal::Incarnation { .. })),
         "{refused:?}"
@@ -412,42 +412,42 @@ fn a_second_server_is_called_so_even_if_its_list_differs() {
 
 #[test]
 fn lists_that_differ_are_a_fork_from_the_start() {
-    let mut door = handshake(1);
+    let mut local = handshake(1);
     let other = config(7, 2, &[1, 2]);
     let found = other.shared().version();
     let stranger = changed(|hello| hello.mark = found);
     let expected = config(7, 1, &[1, 2, 3]).shared().version();
     let refusal = HelloRefusal::Forked { expected, found };
-    assert_eq!(door.admit(&stranger), Err(refusal));
+    assert_eq!(local.admit(&stranger), Err(refusal));
 }
 
 #[test]
 fn nothing_of_a_foreign_server_is_remembered() {
-    let mut door = handshake(1);
+    let mut local = handshake(1);
     let stranger = changed(|hello| {
         hello.cluster = ClusterId([8; 16]);
         hello.incarnation = Incarnation::new(9);
     });
-    assert!(door.admit(&stranger).is_err());
-    assert_eq!(door.admit(&hello()), Ok(()));
+    assert!(local.admit(&stranger).is_err());
+    assert_eq!(local.admit(&hello()), Ok(()));
 }
 
 #[test]
 fn two_data_directories_with_one_number_never_both_come_in() {
-    let mut door = handshake(1);
-    door.restore_incarnation(NodeId::new(2), Incarnation::new(55), Boot::new(1));
+    let mut local = handshake(1);
+    local.restore_incarnation(NodeId::new(2), Incarnation::new(55), Boot::new(1));
     let refusal = HelloRefusal::Incarnation {
         node: NodeId::new(2),
         expected: Incarnation::new(55),
         found: Incarnation::new(102),
     };
-    assert_eq!(door.admit(&hello()), Err(refusal));
+    assert_eq!(local.admit(&hello()), Err(refusal));
 }
 
 #[test]
 fn an_earlier_start_stays_outside_once_a_later_one_was_heard() {
-    let mut door = handshake(1);
-    assert_eq!(door.admit(&hello()), Ok(()));
+    let mut local = handshake(1);
+    assert_eq!(local.admit(&hello()), Ok(()));
     let earlier = Hello {
         boot: Boot::new(4),
         ..hello()
@@ -457,7 +457,7 @@ fn an_earlier_start_stays_outside_once_a_later_one_was_heard() {
         expected: Boot::new(5),
         found: Boot::new(4),
     };
-    assert_eq!(door.admit(&earlier), Err(refusal));
+    assert_eq!(local.admit(&earlier), Err(refusal));
 }
 
 #[test]
@@ -502,17 +502,17 @@ fn a_frame_of_another_sender_is_not_taken_for_the_links() {
 fn a_data_directory_that_was_let_in_once_is_known_at_the_next_start() {
     let mut before = handshake(1);
     assert_eq!(before.admit(&hello()), Ok(()));
-    let mut door = handshake(1);
+    let mut local = handshake(1);
     for (node, incarnation) in before.incarnations() {
-        door.restore_incarnation(node, incarnation, Boot::new(0));
+        local.restore_incarnation(node, incarnation, Boot::new(0));
     }
     // Also if the configuration changes in the meantime.
-    door.set_config(config(7, 1, &[1, 2, 3]));
+    local.set_config(config(7, 1, &[1, 2, 3]));
     let emptied = changed(|hello| hello.incarnation = Incarnation::new(9));
-    let refused = door.admit(&emptied);
+    let refused = local.admit(&emptied);
     assert!(
         matches!(refused, Err(HelloRefusal::Incarnation { .. })),
         "{refused:?}"
     );
-    assert_eq!(door.admit(&hello()), Ok(()));
+    assert_eq!(local.admit(&hello()), Ok(()));
 }

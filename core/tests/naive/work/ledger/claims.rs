@@ -71,13 +71,13 @@ impl Claim {
                 _ => locks.push(Need::of_lock(&part.key, part.mode == Mode::Exclusive)),
             }
         }
-        let came = now + u64::from(9 - claim.priority) * PRIORITY_STEP;
+        let arrival = now + u64::from(9 - claim.priority) * PRIORITY_STEP;
         Self {
             wish: match claim.parts.is_for_item() {
                 true => ClaimTarget::Item(Worker::from_claim(claim)),
                 false => ClaimTarget::Locks(locks, limited),
             },
-            turn: (came, ticket.unwrap_or(TicketId::new(u64::MAX))),
+            turn: (arrival, ticket.unwrap_or(TicketId::new(u64::MAX))),
             is_away: false,
             offer: None,
             lacked: Vec::new(),

@@ -16,16 +16,16 @@ use tenure_core::query::{self, ChannelOrder, ItemView};
 impl Ledger {
     /// Follows the answer to a claim.
     pub(super) fn on_claim_answered(&mut self, command: &Command, answer: &Answer) -> Checked {
-        let Operation::Acquire(asked) = &command.operation else {
+        let Operation::Acquire(acquire) = &command.operation else {
             return Ok(());
         };
-        let new = Claim::new(asked, self.now, None);
+        let new = Claim::new(acquire, self.now, None);
         match answer {
             Answer::Granted(grant) if !grant.replayed => self.on_grant(&new, grant),
             Answer::Queued { ticket, .. }
                 if self.waiting.iter().all(|it| it.ticket() != *ticket) =>
             {
-                let mut claim = Claim::new(asked, self.now, Some(*ticket));
+                let mut claim = Claim::new(acquire, self.now, Some(*ticket));
                 claim.lacked = self.lacking_resources(&claim);
                 self.waiting.push(claim);
                 Ok(())
@@ -33,7 +33,7 @@ impl Ledger {
             Answer::Refused(Refusal::Limited { .. } | Refusal::NoItem | Refusal::Held { .. })
                 if self.pace == Pace::Calm =>
             {
-                let is_right = match asked.wait_ms {
+                let is_right = match acquire.wait_ms {
                     0 => !self.is_servable(&new, &self.items.ready()),
                     _ => self.is_too_large(&new),
                 };
@@ -160,11 +160,11 @@ impl Ledger {
     /// Checks the order among channels.
     fn check_choice(&mut self, (claim, worker): (&Claim, &Worker), chosen: &Key) -> Checked {
         // An earlier claim may be about to take a counter that has room.
-        let wanted = self
+        let needed = self
             .claims_ahead(claim)
             .flat_map(|other| self.needs(other, None));
-        let wanted: Vec<_> = wanted.map(|need| need.resource).collect();
-        let is_free = |need: &Need| self.has_capacity(need) && !wanted.contains(&need.resource);
+        let needed: Vec<_> = needed.map(|need| need.resource).collect();
+        let is_free = |need: &Need| self.has_capacity(need) && !needed.contains(&need.resource);
         let is_open = |key: &Key| self.needs(claim, Some(key)).iter().all(is_free);
         let mut open = self.items.ready();
         open.retain(|ItemView { channel, .. }| {
@@ -182,8 +182,8 @@ impl Ledger {
             ChannelOrder::Random => open.contains(chosen),
             ChannelOrder::RoundRobin => self.is_fair_turn(worker, chosen, &open),
         };
-        let shown = || format!("{worker:?} gets {chosen} of {open:?}");
-        ensure(is_right, "a worker gets the next channel", shown)
+        let details = || format!("{worker:?} gets {chosen} of {open:?}");
+        ensure(is_right, "a worker gets the next channel", details)
     }
 
     /// Whether a round robin returns to a channel only after all that it could have taken meanwhile.

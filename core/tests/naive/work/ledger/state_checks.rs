@@ -55,13 +55,13 @@ impl Ledger {
     fn check_use(&self, machine: &Machine) -> Checked {
         let page = query::limit_page(machine, ZONE, &LimitQuery::default(), &PermittedLocks::ALL);
         let rows = page.expect("a list").rows;
-        let shown = rows.iter().map(|row| (&*row.name, row.max, row.used));
-        let mut shown: Vec<_> = shown.collect();
-        shown.sort_unstable();
+        let reported = rows.iter().map(|row| (&*row.name, row.max, row.used));
+        let mut reported: Vec<_> = reported.collect();
+        reported.sort_unstable();
         let used = |name| u64::from(self.used(|need| need.limit() == Some(name)));
         let known = self.rules.listed().into_iter();
         let known: Vec<_> = known.map(|(name, max)| (name, max, used(name))).collect();
-        check_same("no permit is lost", &known, &shown)
+        check_same("no permit is lost", &known, &reported)
     }
 
     /// Checks that each worker has one item of its channel, and that each taken item has a worker.
@@ -69,9 +69,9 @@ impl Ledger {
         let held = self.held.iter().filter(|held| held.free_from.is_none());
         let known = held.filter_map(|held| Some((Some(held.fence), held.share.channel.as_ref()?)));
         let taken = items.iter().filter(|item| item.state == ItemState::Taken);
-        let mut shown: Vec<_> = taken.map(|item| (item.fence, &item.channel)).collect();
-        shown.sort_by_key(|(fence, _)| *fence);
-        check_same("a worker has one item", &known.collect(), &shown)
+        let mut reported: Vec<_> = taken.map(|item| (item.fence, &item.channel)).collect();
+        reported.sort_by_key(|(fence, _)| *fence);
+        check_same("a worker has one item", &known.collect(), &reported)
     }
 
     /// The situations in which claims wait.

@@ -45,20 +45,20 @@ fn group_servers_by<T: Ord>(
     servers: &ClusterState,
     of: impl Fn(&ReportedStatus) -> T,
 ) -> BTreeMap<T, Vec<String>> {
-    let mut said = BTreeMap::<T, Vec<String>>::new();
+    let mut groups = BTreeMap::<T, Vec<String>>::new();
     for (id, status) in servers.up_servers() {
-        said.entry(of(status)).or_default().push(id.to_string());
+        groups.entry(of(status)).or_default().push(id.to_string());
     }
-    said
+    groups
 }
 
 /// The values and the servers that report them, in one line.
 fn format_server_groups<T: Ord>(
-    said: &BTreeMap<T, Vec<String>>,
+    groups: &BTreeMap<T, Vec<String>>,
     name: impl Fn(&T) -> String,
 ) -> String {
-    let all = said.iter();
-    let all = all.map(|(what, ids)| format!("{}: server {}", name(what), ids.join(", ")));
+    let all = groups.iter();
+    let all = all.map(|(value, ids)| format!("{}: server {}", name(value), ids.join(", ")));
     join_with(all, "; ")
 }
 

@@ -136,13 +136,13 @@ pub(super) async fn check_cluster(service: &ServiceArgs) -> Vec<Check> {
 /// that answers.
 fn endpoint_removal_advice(service: &ServiceArgs, working: &str) -> String {
     let endpoints = service.endpoints();
-    let is_given = endpoints != credentials::endpoints(&[]);
+    let is_explicit = endpoints != credentials::endpoints(&[]);
     let is_saved = matches!(SavedLogin::load(), Ok(Some(login)) if login.endpoints == endpoints);
-    if !is_given && credentials::is_root() {
+    if !is_explicit && credentials::is_root() {
         "this address comes from the server that --root names: name a member that runs".to_owned()
-    } else if !is_given && is_saved {
+    } else if !is_explicit && is_saved {
         format!("the saved login has outdated addresses: run `tenure login {working}`")
-    } else if !is_given && endpoints == probe::urls_from_env() {
+    } else if !is_explicit && endpoints == probe::urls_from_env() {
         "remove it from TENURE_URLS".to_owned()
     } else {
         "remove it from --endpoints (TENURE_ENDPOINTS)".to_owned()
@@ -151,7 +151,7 @@ fn endpoint_removal_advice(service: &ServiceArgs, working: &str) -> String {
 
 /// The result if no server has reported the state of the cluster.
 fn no_state_error(exit: Exit) -> Check {
-    let (what, fix) = match exit.code {
+    let (summary, fix) = match exit.code {
         Code::NoService => (
             "no server answers over HTTP",
             "run this command on a machine that reaches the HTTP ports of the servers, or set TENURE_URLS to that of their load balancer",
@@ -161,7 +161,7 @@ fn no_state_error(exit: Exit) -> Check {
             "run this command with --root, or as a user with the permission `read *` in all zones",
         ),
     };
-    Check::error("servers", what)
+    Check::error("servers", summary)
         .with_cause(exit.message)
         .with_fix(fix)
 }
@@ -176,10 +176,10 @@ async fn check_keyless_servers(servers: &ClusterState) -> Vec<Check> {
         .filter(|server| is_loopback(&server.http))
     {
         // Only servers with TLS have a certificate.
-        let ask = HttpRequest::get("/ca.crt");
+        let request = HttpRequest::get("/ca.crt");
         match clock::timeout(
             TIMEOUT,
-            fetch_text(credentials::dialer(), &server.http, &ask),
+            fetch_text(credentials::dialer(), &server.http, &request),
         )
         .await
         {
@@ -210,9 +210,9 @@ fn check_cluster_ids(
     answers: &[EndpointAnswer],
     remove: &str,
 ) -> Vec<Check> {
-    let conflict = |what: &str, cluster: Option<ClusterId>, fix: &str| {
+    let conflict = |summary: &str, cluster: Option<ClusterId>, fix: &str| {
         let (checked, other) = checked.zip(cluster).filter(|(one, other)| one != other)?;
-        let check = Check::error(GROUP, format!("{what} belongs to another cluster"));
+        let check = Check::error(GROUP, format!("{summary} belongs to another cluster"));
         let (new, old) = match other.succeeds(checked) {
             true => (other, checked),
             false => (checked, other),
@@ -230,9 +230,9 @@ fn check_cluster_ids(
     let namesake = |one: &EndpointAnswer| {
         let is_known = |http: &str| known.servers.iter().any(|server| server.http == http);
         let mut listed = one.answer.as_ref().ok()?.servers.iter();
-        let what = format!("{} belongs to another cluster", one.endpoint);
-        let why = "it lists other members than the servers checked here";
-        let check = Check::error(GROUP, what).with_cause(why).with_fix(remove);
+        let summary = format!("{} belongs to another cluster", one.endpoint);
+        let cause = "it lists other members than the servers checked here";
+        let check = Check::error(GROUP, summary).with_cause(cause).with_fix(remove);
         (!listed.any(|server| is_known(&server.http))).then_some(check)
     };
     let endpoints = answers.iter();
@@ -362,7 +362,7 @@ fn check_endpoint(
     remove: Option<&str>,
 ) -> Option<Check> {
     let at = &one.endpoint;
-    let (what, why, act) = match (&one.answer, member) {
+    let (summary, cause, act) = match (&one.answer, member) {
         (Err(error), Some(id)) if is_accepting_clients(servers, id) => (
             format!("server {id} runs, but native clients can't reach it at {at}"),
             error.as_str(),
@@ -375,7 +375,7 @@ fn check_endpoint(
         ),
         (Ok(_) | Err(_), _) => return None,
     };
-    Some(Check::error(GROUP, what).with_cause(why).with_fix(act))
+    Some(Check::error(GROUP, summary).with_cause(cause).with_fix(act))
 }
 
 fn is_accepting_clients(servers: &ClusterState, id: u64) -> bool {

@@ -63,8 +63,8 @@ fn check_token_key(at: &TokenKey, data: &Path) -> Check {
     let group = "token key";
     let path = match at {
         TokenKey::Own(path) if !path.exists() && !data.join("superblock").exists() => {
-            let what = format!("{} is created at the first start", path.display());
-            return Check::good(group, what);
+            let summary = format!("{} is created at the first start", path.display());
+            return Check::good(group, summary);
         }
         TokenKey::Own(path) | TokenKey::Shared(path) => path,
     };
@@ -88,8 +88,8 @@ fn check_token_key(at: &TokenKey, data: &Path) -> Check {
     if mode & 0o037 == 0 {
         return Check::good(group, format!("{name} is closed to other users ({mode:o})"));
     }
-    let what = format!("other users than its owner may read or write {name} ({mode:o})");
-    Check::error(group, what)
+    let summary = format!("other users than its owner may read or write {name} ({mode:o})");
+    Check::error(group, summary)
         .with_cause("a user who reads it can forge the tokens of all locks")
         .with_fix(format!(
             "run `chmod g-wx,o= {}`; if another user may have read the key, create a new one for all servers",
@@ -108,12 +108,12 @@ async fn check_key_mismatch(settings: &Settings) -> Option<Check> {
         for address in resolve_all(&name).await.unwrap_or_default() {
             let theirs = token_key::fetch_key_id(credentials::dialer(), address, &name).await;
             if theirs.is_some_and(|theirs| theirs != own) {
-                let what = format!("the server at {name} has another token key");
-                let why = "each server would refuse the tokens that the other one issued";
+                let summary = format!("the server at {name} has another token key");
+                let cause = "each server would refuse the tokens that the other one issued";
                 let fix = "copy the newer token_key file to the other server";
                 return Some(
-                    Check::error("token key", what)
-                        .with_cause(why)
+                    Check::error("token key", summary)
+                        .with_cause(cause)
                         .with_fix(fix),
                 );
             }
@@ -147,8 +147,8 @@ fn check_listen_addresses(settings: &Settings) -> Vec<Check> {
     ];
     let taken = all.iter().filter_map(|(whom, address)| {
         let error = try_listen(address, settings.bind).err()?;
-        let what = format!("the server can't listen for {whom} at {address}");
-        let check = Check::error("addresses", what);
+        let summary = format!("the server can't listen for {whom} at {address}");
+        let check = Check::error("addresses", summary);
         Some(
             check
                 .with_cause(error.to_string())
@@ -185,8 +185,8 @@ fn try_listen(address: &str, bind: Option<IpAddr>) -> io::Result<()> {
 /// The result if the limit for open files is too low. Each connection needs one.
 fn check_open_file_limit(allowed: usize) -> Option<Check> {
     (allowed < FILES_MIN).then(|| {
-        let what = format!("only {allowed} files and connections may be open at once");
-        Check::warning("files", what)
+        let summary = format!("only {allowed} files and connections may be open at once");
+        Check::warning("files", summary)
             .with_cause("each client needs one, and the server itself needs a few hundred")
             .with_fix("raise the limit (systemd: LimitNOFILE=65536, shell: `ulimit -Hn`)")
     })
@@ -194,7 +194,7 @@ fn check_open_file_limit(allowed: usize) -> Option<Check> {
 
 /// The result if the server has no secret for its join.
 fn check_invitation(proof: Option<&JoinCredential>) -> Option<Check> {
-    let why = match proof {
+    let cause = match proof {
         Some(JoinCredential::Id(_) | JoinCredential::Invitation(_)) => return None,
         Some(JoinCredential::TokenFile(file)) => {
             tenure_server::read_invitation(file).err()?.to_string()
@@ -203,7 +203,7 @@ fn check_invitation(proof: Option<&JoinCredential>) -> Option<Check> {
     };
     let check = Check::error("join", "there is no invitation");
     let fix = "run `tenure member invite` at any member, and write what it prints into that file";
-    Some(check.with_cause(why).with_fix(fix))
+    Some(check.with_cause(cause).with_fix(fix))
 }
 
 /// Checks whether a member answers that can let this server join.

@@ -29,7 +29,7 @@ pub(super) async fn is_connected(id: u64, addresses: &[String]) -> Result<bool, 
 /// The time since any of the servers received a ping of member `id`. Servers of version 0.1 do not
 /// report it, and count as if they had received none.
 async fn time_since_last_ping(id: u64, addresses: &[String]) -> Result<Duration, Exit> {
-    let asked: Vec<_> = addresses
+    let tasks: Vec<_> = addresses
         .iter()
         .cloned()
         .map(fetch_metrics)
@@ -37,7 +37,7 @@ async fn time_since_last_ping(id: u64, addresses: &[String]) -> Result<Duration,
         .collect();
     let series = format!("{SILENCE_METRIC}{{member=\"{id}\"}} ");
     let mut silences = Vec::new();
-    for answer in asked {
+    for answer in tasks {
         if let Ok(Some(text)) = answer.await {
             let value = text.lines().find_map(|line| line.strip_prefix(&series));
             let silence = value.and_then(|it| Duration::try_from_secs_f64(it.parse().ok()?).ok());
@@ -54,11 +54,11 @@ async fn time_since_last_ping(id: u64, addresses: &[String]) -> Result<Duration,
 
 async fn fetch_metrics(http: String) -> Option<String> {
     let api_key = credentials::api_key();
-    let ask = HttpRequest {
+    let request = HttpRequest {
         api_key: api_key.as_deref(),
         ..HttpRequest::get("/metrics")
     };
-    let answer = clock::timeout(TIMEOUT, fetch_text(credentials::dialer(), &http, &ask)).await;
+    let answer = clock::timeout(TIMEOUT, fetch_text(credentials::dialer(), &http, &request)).await;
     let (status, text) = answer?.ok()?;
     (status == 200).then_some(text)
 }

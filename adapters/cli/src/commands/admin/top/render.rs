@@ -171,14 +171,14 @@ impl TopView {
             ["WAIT", "LONGEST", "HELD", "LEFT", "LOCK", "HOLDER"],
             width,
         );
-        let room = count.saturating_sub(lines.len() + 1);
+        let free_lines = count.saturating_sub(lines.len() + 1);
         let mut locks: Vec<_> = seen.locks.iter().collect();
         match self.sort {
             LockSortOrder::Waiting => {} // as the server has them
             LockSortOrder::Longest => locks.sort_by_key(|lock| Reverse(lock.longest_ms)),
             LockSortOrder::Held => locks.sort_by_key(|lock| Reverse(lock.held_ms)),
         }
-        let rows: Vec<_> = locks.into_iter().take(room).map(LockRow::cells).collect();
+        let rows: Vec<_> = locks.into_iter().take(free_lines).map(LockRow::cells).collect();
         lines.extend(table.format_rows(&rows));
         lines.truncate(count);
         lines
@@ -232,7 +232,7 @@ fn changes_per_second(before: &ClusterSample, now: &ClusterSample) -> Option<f64
 /// Problems of single servers. `tenure doctor` tells more.
 fn format_problems(servers: &ClusterState) -> String {
     let down = servers.down_servers();
-    let down = down.map(|(server, why)| format!("server {} is down: {why}", server.id));
+    let down = down.map(|(server, reason)| format!("server {} is down: {reason}", server.id));
     let lost = servers
         .up_servers()
         .filter(|(_, status)| status.leader.is_none());

@@ -37,7 +37,7 @@ pub(super) fn terminal_size() -> (u16, u16) {
 
 impl Screen {
     pub(super) fn open() -> io::Result<Self> {
-        let (tell, events) = mpsc::channel(KEYS_MAX);
+        let (sender, events) = mpsc::channel(KEYS_MAX);
         let screen = Self { events };
         // Otherwise the message of a panic would disappear with the alternate screen.
         let before = std::panic::take_hook();
@@ -49,7 +49,7 @@ impl Screen {
         execute!(io::stdout(), EnterAlternateScreen, Hide)?;
         // The thread ends with the process. Nothing wakes it when the screen is closed.
         let mut all = std::iter::from_fn(|| event::read().ok());
-        thread::spawn(move || all.try_for_each(|event| tell.blocking_send(event)));
+        thread::spawn(move || all.try_for_each(|event| sender.blocking_send(event)));
         Ok(screen)
     }
 

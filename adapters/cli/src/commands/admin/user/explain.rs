@@ -18,12 +18,12 @@ use tenure_core::wire::codes;
 /// Stands for the zone of the claim: the list of users names zones, and has no numbers.
 const ZONE: ZoneId = ZoneId::new(0);
 
-pub(crate) async fn explain(user: &str, asked: &AcquireArgs) -> Result<(), Exit> {
-    let (claim, zone) = (&asked.claim, &asked.view.service.zone);
-    let users = http::get(&asked.view.service, "/v1/users").await?;
+pub(crate) async fn explain(user: &str, args: &AcquireArgs) -> Result<(), Exit> {
+    let (claim, zone) = (&args.claim, &args.view.service.zone);
+    let users = http::get(&args.view.service, "/v1/users").await?;
     let rights = rights_in_zone(zone, &users).ok_or_else(|| {
-        let why = "the servers have permissions that this program does not know: upgrade it to their version";
-        Exit::refused(why)
+        let message = "the servers have permissions that this program does not know: upgrade it to their version";
+        Exit::refused(message)
     })?;
     let reach = rights.permitted_locks(user, Verb::Lock, Some(ZONE));
     let own_mode = claim.and.iter().map(|part| &part.key);
@@ -54,7 +54,7 @@ pub(crate) async fn explain(user: &str, asked: &AcquireArgs) -> Result<(), Exit>
             format!("The claim is allowed only because of rights={mode}: {no}"),
         ),
     };
-    match asked.view.output {
+    match args.view.output {
         OutputFormat::Json => {
             let would = if is_refused { "fail" } else { "allow" };
             let code = is_refused.then_some(codes::FORBIDDEN.name);
@@ -64,8 +64,8 @@ pub(crate) async fn explain(user: &str, asked: &AcquireArgs) -> Result<(), Exit>
         OutputFormat::Table => print::print_line(&detail)?,
     }
     if is_refused {
-        let why = format!("it would be refused: {detail}");
-        return Err(Exit::new(Code::NotPermitted, why));
+        let message = format!("it would be refused: {detail}");
+        return Err(Exit::new(Code::NotPermitted, message));
     }
     Ok(())
 }

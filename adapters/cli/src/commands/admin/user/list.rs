@@ -95,13 +95,13 @@ mod tests {
 
     #[test]
     fn a_permission_is_shown_with_its_limits() {
-        let mut shown = json!({"verb": "lock", "locks": "a/*", "zone": "default"});
-        assert_eq!(format_permission(&shown), "lock a/*");
-        shown["rate"] = 20.into();
-        assert_eq!(format_permission(&shown), "lock a/* (at most 20/s)");
-        shown["max_locks"] = 100.into();
+        let mut permission = json!({"verb": "lock", "locks": "a/*", "zone": "default"});
+        assert_eq!(format_permission(&permission), "lock a/*");
+        permission["rate"] = 20.into();
+        assert_eq!(format_permission(&permission), "lock a/* (at most 20/s)");
+        permission["max_locks"] = 100.into();
         assert_eq!(
-            format_permission(&shown),
+            format_permission(&permission),
             "lock a/* (at most 100 locks, 20/s)"
         );
     }

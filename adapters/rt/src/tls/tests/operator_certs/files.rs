@@ -12,15 +12,15 @@ const REVOKED: &str = "the certificate of web is revoked";
 
 /// The name of a client that sends `others` after its certificate, or why it is refused.
 fn name([authorities, lists]: [&[&str]; 2], client: &Pair, others: &[&str]) -> String {
-    let given = OperatorCerts::default();
-    let believed =
-        given.trust_client_cas(authorities.concat().as_bytes(), lists.concat().as_bytes());
-    believed.expect("the files are valid");
+    let certs = OperatorCerts::default();
+    let trusted =
+        certs.trust_client_cas(authorities.concat().as_bytes(), lists.concat().as_bytes());
+    trusted.expect("the files are valid");
     let chain = client.certificate.pem() + &others.concat();
     let chain = pem::parse_certificates(chain.as_bytes()).expect("they are certificates");
-    given
+    certs
         .verify_client_name(&chain, clock::since_1970())
-        .unwrap_or_else(|why| why)
+        .unwrap_or_else(|reason| reason)
 }
 
 #[test]
@@ -156,13 +156,13 @@ fn no_block_of_a_file_is_skipped() {
             assert_eq!(name([&[&authorities], &[]], client, &[]), "web");
             assert_eq!(name([&[&authorities], &[&lists]], client, &[]), REVOKED);
         }
-        let (given, own) = (OperatorCerts::default(), &clients[0]);
+        let (certs, own) = (OperatorCerts::default(), &clients[0]);
         let chain = join(&own.certificate.pem(), &first.pem);
         let key = join(&own.key.serialize_pem(), "");
-        given
+        certs
             .set_server_cert(chain.as_bytes(), key.as_bytes())
             .expect("they match");
-        assert_eq!(given.server_cert().expect("it is served").cert.len(), 2);
+        assert_eq!(certs.server_cert().expect("it is served").cert.len(), 2);
     }
     let damages: [fn(&str) -> String; 4] = [
         |block| format!(" {block}"),
@@ -224,17 +224,17 @@ BWsbSidwG6v+YdrRlAf30u/Ffepz3yTkhsAEqpW0rB7DMBoJ
 
 #[test]
 fn only_an_authority_may_be_of_version_1() {
-    let (given, certificate) = (OperatorCerts::default(), CERTIFICATE_1.as_bytes());
-    given
+    let (certs, certificate) = (OperatorCerts::default(), CERTIFICATE_1.as_bytes());
+    certs
         .trust_client_cas(certificate, b"")
         .expect("it is an authority");
-    let why = |result: Result<(), CertError>| result.expect_err("it is too old").to_string();
-    let list = why(given.trust_client_cas(certificate, LIST_1.as_bytes()));
+    let error_of = |result: Result<(), CertError>| result.expect_err("it is too old").to_string();
+    let list = error_of(certs.trust_client_cas(certificate, LIST_1.as_bytes()));
     assert!(
         list.starts_with("revocation list 1 has version 1"),
         "{list}"
     );
-    let served = why(given.set_server_cert(certificate, b""));
+    let served = error_of(certs.set_server_cert(certificate, b""));
     assert!(served.contains("is not of version 3"), "{served}");
 }
 
@@ -249,14 +249,14 @@ fn a_chain_ends_with_its_earliest_certificate() {
         own.certificate.pem() + &ended.certificate.pem(),
         own.key.serialize_pem(),
     );
-    let given = OperatorCerts::default();
-    given
+    let certs = OperatorCerts::default();
+    certs
         .set_server_cert(chain.as_bytes(), key.as_bytes())
         .expect("they match");
-    let ends = given.expires_at().map(|ends| ends.as_secs());
+    let ends = certs.expires_at().map(|ends| ends.as_secs());
     assert_eq!(ends, Some(end.unix_timestamp().unsigned_abs()));
     assert!(
-        given
+        certs
             .time_left_if_expiring()
             .is_some_and(|left| left.is_zero())
     );

@@ -33,12 +33,12 @@ pub(super) fn run_checks(found: &ClusterFindings) -> Vec<Check> {
 
 /// Compares the shared configuration by the number of its last change and its hash.
 fn check_config_versions(servers: &ClusterState) -> Check {
-    let said = group_servers_by(servers, |status| (status.change, status.hash.clone()));
+    let groups = group_servers_by(servers, |status| (status.change, status.hash.clone()));
     let changes = group_servers_by(servers, |status| status.change);
-    let all = format_server_groups(&said, |(change, hash)| format!("change {change} {hash}"));
-    if said.len() <= 1 {
+    let all = format_server_groups(&groups, |(change, hash)| format!("change {change} {hash}"));
+    if groups.len() <= 1 {
         Check::good(GROUP, format!("all servers have the same: {all}"))
-    } else if said.len() > changes.len() {
+    } else if groups.len() > changes.len() {
         Check::error(GROUP, "the servers have different histories of one cluster")
             .with_cause(all)
             .with_fix("a data directory was copied or restored: remove the server that differs from the others, and its data \
@@ -62,17 +62,17 @@ fn check_member_addresses(member: &ReportedMember) -> impl Iterator<Item = Check
     let stored = all.into_iter().filter(|(_, address)| !address.is_empty());
     stored.filter_map(move |(kind, address)| {
         let error = Address::parse(address).err()?.to_string();
-        let what = format!("the {kind} address of server {id} is invalid: {address:?}");
+        let summary = format!("the {kind} address of server {id} is invalid: {address:?}");
         let fix = format!("tenure member set {id} {kind}=HOST:PORT");
-        Some(Check::error(GROUP, what).with_cause(error).with_fix(fix))
+        Some(Check::error(GROUP, summary).with_cause(error).with_fix(fix))
     })
 }
 
 fn moved_server_finding(id: u64, configured: &str, own: &str) -> Check {
-    let what = format!(
+    let summary = format!(
         "server {id} listens for other servers at {own}, but is configured as {configured}"
     );
-    Check::warning(GROUP, what)
+    Check::warning(GROUP, summary)
         .with_cause("it has moved, or its address is wrong: unless that address is forwarded, a server that starts does not find it")
         .with_fix(format!("tenure member set {id} peer={own}"))
 }
@@ -104,15 +104,15 @@ fn check_zones(zones: &[ReportedZone]) -> Vec<Check> {
 
 fn check_closed_zone(zone: &ReportedZone) -> Option<Check> {
     let (name, state) = (&zone.name, zone.state.as_deref()?);
-    let why = match state {
+    let cause = match state {
         "draining" => {
             "an operator closed it: waiting clients are still served, new claims are refused"
         }
         _ => "an operator closed it: no client gets a lock, not even a waiting one",
     };
-    let what = format!("zone {name} grants no new locks: it is {state}");
+    let summary = format!("zone {name} grants no new locks: it is {state}");
     let fix = format!("tenure zone {name} state=open");
-    Some(Check::error("zones", what).with_cause(why).with_fix(fix))
+    Some(Check::error("zones", summary).with_cause(cause).with_fix(fix))
 }
 
 fn check_quota(name: &str, kind: &str, used: u64, max: Option<u64>) -> Option<Check> {
@@ -124,12 +124,12 @@ fn check_quota(name: &str, kind: &str, used: u64, max: Option<u64>) -> Option<Ch
         }
         _ => return None,
     };
-    let what = format!("the quota of zone {name} {left}: {used} of {max} {kind}");
+    let summary = format!("the quota of zone {name} {left}: {used} of {max} {kind}");
     let fix = format!(
         "check which clients use it (`tenure ls --zone {name}`, `tenure sessions --zone {name}`), or raise it: \
          tenure zone {name} {kind}=N"
     );
-    let check = Check::new(state, "zones", what);
+    let check = Check::new(state, "zones", summary);
     Some(
         check
             .with_cause("requests beyond the quota are refused")
@@ -146,8 +146,8 @@ fn check_stuck_lock(lock: &ReportedLock) -> Option<Check> {
     let (holder_name, since) = (&holder.holder, format_duration(holder.held_ms));
     is_stuck.then(|| {
         let word = shell_quote::quote(name);
-        let what = format!("{waiting} clients wait for {name}, which {holder_name} has held for {since}");
-        Check::warning("locks", what)
+        let summary = format!("{waiting} clients wait for {name}, which {holder_name} has held for {since}");
+        Check::warning("locks", summary)
             .with_cause("it has no ttl: if its holder is dead, the lock is never released")
             .with_fix(format!("check whether the holder still runs; if not: tenure force-unlock {word} --fence {fence} --reason 'the holder is gone'"))
     })
@@ -160,15 +160,15 @@ fn check_api_key_expiry(users: &[ReportedUser]) -> Vec<Check> {
     for ReportedUser { user, api_keys } in users {
         let ending = api_keys.iter().filter(|key| key.ends_soon);
         for key in ending {
-            let what = format!(
+            let summary = format!(
                 "an API key of {user} expires in {}",
                 format_days(key.remaining_ms)
             );
             let user = shell_quote(user);
-            let why = "after that, the servers refuse the clients that use it";
+            let cause = "after that, the servers refuse the clients that use it";
             let fix =
                 format!("run `tenure user key {user}`, and give the new key to those clients");
-            checks.push(Check::warning("users", what).with_cause(why).with_fix(fix));
+            checks.push(Check::warning("users", summary).with_cause(cause).with_fix(fix));
         }
     }
     let mut keys = users.iter().flat_map(|user| &user.api_keys);
@@ -200,23 +200,23 @@ pub(super) fn check_clock_skew(found: &ClusterFindings) -> Option<Check> {
     let (differ, took) = (early_ms - late_ms, to_millis(found.took));
     let apart = differ.saturating_sub(took);
     if apart <= CLOCKS_APART_MS {
-        let what = format!(
+        let summary = format!(
             "they differ by at most {}",
             format_rounded_up(differ + took)
         );
-        return Some(Check::good("clocks", what));
+        return Some(Check::good("clocks", summary));
     }
     // Of three clocks, the one that differs is wrong. Of two, either may be wrong.
     let (middle, apart) = (clocks[clocks.len() / 2].0, format_duration(apart));
-    let what = if clocks.len() == 2 {
+    let summary = if clocks.len() == 2 {
         format!("server {early} is {apart} ahead of server {late}")
     } else if early_ms - middle > middle - late_ms {
         format!("server {early} is {apart} ahead of the others")
     } else {
         format!("server {late} is {apart} behind the others")
     };
-    let why =
+    let cause =
         "no lock expires early because of this, but the times in their logs can't be compared";
     let fix = "check chrony or ntpd on that machine: `chronyc tracking`, `timedatectl`";
-    Some(Check::warning("clocks", what).with_cause(why).with_fix(fix))
+    Some(Check::warning("clocks", summary).with_cause(cause).with_fix(fix))
 }

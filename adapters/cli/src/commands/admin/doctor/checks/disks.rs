@@ -12,18 +12,18 @@ pub(super) fn run_checks(ClusterFindings { servers, .. }: &ClusterFindings) -> V
 
 fn check_disk((id, status): (u64, &ReportedStatus)) -> Option<Check> {
     let (free_mb, sync_ms) = (status.disk.free_bytes >> 20, status.recent_sync_ms());
-    let what = |state: &str| format!("the disk of server {id} is {state}");
+    let summary = |state: &str| format!("the disk of server {id} is {state}");
     let check = if status.disk.full {
-        Check::error("disks", what(&format!("full: {free_mb} MiB free")))
+        Check::error("disks", summary(&format!("full: {free_mb} MiB free")))
             .with_cause("it refuses new locks and sessions; renewals and releases still work")
             .with_fix("free space on its volume, but remove nothing in its data directory; no restart is needed")
     } else if status.disk.free_bytes < FREE_BYTES_MIN {
-        Check::warning("disks", what(&format!("nearly full: {free_mb} MiB free")))
+        Check::warning("disks", summary(&format!("nearly full: {free_mb} MiB free")))
             .with_cause("the log and two snapshots may need more")
             .with_fix("free space on its volume, but remove nothing in its data directory")
     } else if sync_ms > SYNC_MS_MAX {
-        let what = what(&format!("slow: a sync takes {sync_ms:.1} ms"));
-        slow_disk_warning("disks", what)
+        let summary = summary(&format!("slow: a sync takes {sync_ms:.1} ms"));
+        slow_disk_warning("disks", summary)
     } else {
         return None;
     };

@@ -22,9 +22,9 @@ pub(super) fn run_checks(found: &ClusterFindings) -> Vec<Check> {
 
 fn check_leader(found: &ClusterFindings) -> Check {
     let servers = &found.servers;
-    let said = group_servers_by(servers, |status| status.leader);
+    let groups = group_servers_by(servers, |status| status.leader);
     let joining: Vec<String> = found.joining_servers().map(|id| id.to_string()).collect();
-    let lost = said.get(&None).into_iter().flatten();
+    let lost = groups.get(&None).into_iter().flatten();
     let lost = join_with(lost.filter(|id| !joining.contains(id)), ", ");
     match servers.leader() {
         Some(leader) if lost.is_empty() => {
@@ -33,7 +33,7 @@ fn check_leader(found: &ClusterFindings) -> Check {
         Some(leader) => Check::error(GROUP, format!("server {lost} knows no leader, but server {leader} leads"))
             .with_cause("it is disconnected from a majority of the servers")
             .with_fix("check the network between their peer addresses, which `tenure member ls` shows"),
-        None if said.len() <= 1 => Check::error(GROUP, "no server leads")
+        None if groups.len() <= 1 => Check::error(GROUP, "no server leads")
             .with_cause("no majority of the servers is connected, or an election is running")
             .with_fix("start and connect a majority of the servers; an election takes less than a second"),
         None => Check::error(GROUP, "the servers report different leaders")
@@ -55,15 +55,15 @@ fn check_majority(found: &ClusterFindings) -> Check {
     let [up, needed, all] = count_voters(&found.servers);
     let answering = found.servers.up_servers().count();
     if up < needed {
-        let what = format!("{up} of {all} voters answer, and {needed} are needed");
-        return Check::error(GROUP, what)
+        let summary = format!("{up} of {all} voters answer, and {needed} are needed");
+        return Check::error(GROUP, summary)
             .with_cause("without a majority no client can take, renew or release a lock")
             .with_fix("start the servers that are down; they need only their data directories. If those are lost: tenure snapshot save --help");
     }
     if found.has_too_few_members() {
-        let wanted = found.config.members_min;
-        let what = format!("{answering} servers answer, and new locks need {wanted}");
-        return Check::error(GROUP, what)
+        let required = found.config.members_min;
+        let summary = format!("{answering} servers answer, and new locks need {required}");
+        return Check::error(GROUP, summary)
             .with_cause("the setting members_min requires them; renewals and releases still work")
             .with_fix("start the servers that are down, or run `tenure config set members_min=0`");
     }
@@ -71,11 +71,11 @@ fn check_majority(found: &ClusterFindings) -> Check {
         0 => "no".to_owned(),
         some => some.to_string(),
     };
-    let what = format!("{up} of {all} voters answer, and {spare} more may fail");
+    let summary = format!("{up} of {all} voters answer, and {spare} more may fail");
     if up == all {
-        return Check::good(GROUP, what);
+        return Check::good(GROUP, summary);
     }
-    Check::warning(GROUP, what)
+    Check::warning(GROUP, summary)
         .with_cause("some voters do not answer")
         .with_fix("start the servers that are down before another one fails")
 }

@@ -79,7 +79,7 @@ fn diagnose_down_server((server, error): (&ReportedServer, &str), has_majority: 
 }
 
 fn check_versions(servers: &ClusterState) -> Option<Check> {
-    let said = group_servers_by(servers, |status| match status.program_level {
+    let groups = group_servers_by(servers, |status| match status.program_level {
         Some(level) => format!("{} (level {level})", status.version),
         None => status.version.clone(),
     });
@@ -89,10 +89,10 @@ fn check_versions(servers: &ClusterState) -> Option<Check> {
         0 => String::new(),
         level => format!("; the cluster uses level {level}"),
     };
-    let version = said.keys().next()?;
-    Some(if said.len() > 1 {
+    let version = groups.keys().next()?;
+    Some(if groups.len() > 1 {
         Check::warning(GROUP, "the servers run different versions")
-            .with_cause(format_server_groups(&said, Clone::clone) + &in_use)
+            .with_cause(format_server_groups(&groups, Clone::clone) + &in_use)
             .with_fix("finish the upgrade, one server after the other")
     } else if (1..known).contains(&used) {
         Check::warning(GROUP, format!("the cluster still uses level {used}"))
@@ -131,8 +131,8 @@ fn drained_warning(id: u64) -> Check {
 }
 
 fn joining_warning(id: u64) -> Check {
-    let what = format!("server {id} waits for an operator's approval");
-    Check::warning(GROUP, what)
+    let summary = format!("server {id} waits for an operator's approval");
+    Check::warning(GROUP, summary)
         .with_cause("its invitation requires it (approve=true); until then the other servers do not connect to it")
         .with_fix(format!("run `tenure member approve {id}`, or `tenure member remove {id}` if you do not know this server"))
 }
@@ -144,31 +144,31 @@ fn check_running_server(found: &ClusterFindings, id: u64, status: &ReportedStatu
     let drains = members.any(|member| member.id == id && member.drains);
     // Other checks report these causes.
     let is_known = status.disk.full || found.has_too_few_members() || drains;
-    if let Some(why) = status.refuses.as_ref().filter(|_| !is_known) {
-        let what = format!("server {id} grants no new locks");
+    if let Some(cause) = status.refuses.as_ref().filter(|_| !is_known) {
+        let summary = format!("server {id} grants no new locks");
         let fix = "run this again in a few seconds; if it persists, check the server's log";
-        checks.push(Check::error(GROUP, what).with_cause(why).with_fix(fix));
+        checks.push(Check::error(GROUP, summary).with_cause(cause).with_fix(fix));
     }
     if let max @ 1..CONNECTIONS_MIN = status.connections_max {
-        let what = format!("server {id} accepts only {max} connections of each kind");
-        let why = "its limit for open files is low";
+        let summary = format!("server {id} accepts only {max} connections of each kind");
+        let cause = "its limit for open files is low";
         let fix = "raise the limit (systemd: LimitNOFILE=65536, shell: `ulimit -Hn`), and restart the server";
-        checks.push(Check::warning(GROUP, what).with_cause(why).with_fix(fix));
+        checks.push(Check::warning(GROUP, summary).with_cause(cause).with_fix(fix));
     }
     if let Some(remaining_ms) = status.certificate_remaining_ms {
         let days = remaining_ms / (24 * 3_600_000);
-        let what = format!("the certificate of server {id} expires in {days} days");
-        let why = "browsers and other clients that check it will refuse the server";
+        let summary = format!("the certificate of server {id} expires in {days} days");
+        let cause = "browsers and other clients that check it will refuse the server";
         let fix = "renew tls.crt and tls.key in the folder that `tls` names in the server's configuration";
-        checks.push(Check::warning(GROUP, what).with_cause(why).with_fix(fix));
+        checks.push(Check::warning(GROUP, summary).with_cause(cause).with_fix(fix));
     }
     checks
 }
 
 fn check_faults(id: u64, status: &ReportedStatus) -> Vec<Check> {
-    let fault = |count: u64, what: &str, cause: &str, fix: &str| {
-        let what = format!("server {id} {what}, {count} times since its start");
-        (count > 0).then(|| Check::warning(GROUP, what).with_cause(cause).with_fix(fix))
+    let fault = |count: u64, summary: &str, cause: &str, fix: &str| {
+        let summary = format!("server {id} {summary}, {count} times since its start");
+        (count > 0).then(|| Check::warning(GROUP, summary).with_cause(cause).with_fix(fix))
     };
     let all = [
         fault(

@@ -94,7 +94,7 @@ fn faults() -> Vec<Fault> {
     use Severity::{Warning, Wrong};
     let full = "/config/zones/0/used";
     let used = |locks: u64| json!({ "locks": locks, "tickets": 0, "sessions": 0 });
-    let asks = json!({ "id": 3, "peer": "h3:7602", "next": { "ask": "voter" } });
+    let joining = json!({ "id": 3, "peer": "h3:7602", "next": { "ask": "voter" } });
     vec![
         ("/servers/1", down_server("Connection refused (os error 111)"), Wrong, "server 2 does not answer", "no program listens", "start it"),
         ("/servers/1", down_server("no answer within 1 s"), Wrong, "server 2 does not answer", "hangs", "firewall"),
@@ -108,7 +108,7 @@ fn faults() -> Vec<Fault> {
         ("/servers/1", down_server("it belongs to another cluster, ab"), Wrong, "server 2 does not answer", "another cluster", "restored"),
         ("/servers/2/status/token_key", json!("0ther"), Wrong, "server 3 has another token key", "refuses the tokens", "copy the token_key"),
         ("/config/members/1/drains", json!(true), Warning, "server 2 is draining", "operator", "member undrain 2"),
-        ("/config/members/2", asks, Warning, "server 3 waits for an operator's approval", "invitation", "member approve 3"),
+        ("/config/members/2", joining, Warning, "server 3 waits for an operator's approval", "invitation", "member approve 3"),
         ("/servers/1/status/refuses", json!("it is about to stop"), Wrong, "server 2 grants no new locks", "about to stop", "log"),
         ("/servers/1/status/connections_max", json!(300), Warning, "server 2 accepts only 300 connections", "open files", "LimitNOFILE"),
         ("/servers/1/status/certificate_remaining_ms", json!(950_400_000), Warning, "the certificate of server 2 expires in 11 days", "refuse", "renew tls.crt"),
@@ -141,20 +141,20 @@ fn faults() -> Vec<Fault> {
 
 #[test]
 fn each_fault_is_named_with_its_cause_and_what_to_do() {
-    for (place, value, state, what, why, act) in faults() {
+    for (pointer, value, state, summary, cause, act) in faults() {
         let mut reports = healthy_reports();
-        match reports.pointer_mut(place) {
+        match reports.pointer_mut(pointer) {
             Some(known) => *known = value,
             None => {
-                let (place, field) = place.rsplit_once('/').expect("it is in something");
-                reports.pointer_mut(place).expect("it is there")[field] = value;
+                let (pointer, field) = pointer.rsplit_once('/').expect("it is in something");
+                reports.pointer_mut(pointer).expect("it is there")[field] = value;
             }
         }
         let found = problems(&reports);
-        let first = found.first().unwrap_or_else(|| panic!("nothing: {what}"));
+        let first = found.first().unwrap_or_else(|| panic!("nothing: {summary}"));
         assert_eq!(first.state, state, "{first:?}");
-        assert!(first.what.starts_with(what), "{what}: {first:?}");
-        assert!(first.why.contains(why), "{why}: {first:?}");
+        assert!(first.what.starts_with(summary), "{summary}: {first:?}");
+        assert!(first.why.contains(cause), "{cause}: {first:?}");
         assert!(first.act.contains(act), "{act}: {first:?}");
     }
 }

@@ -36,10 +36,10 @@ pub(super) fn run_checks(servers: &ClusterState) -> Vec<Check> {
             up.iter().map(|(_, status)| status.older_tokens).collect(),
         )];
     }
-    let what = "the token key is being rotated: all servers accept the new key";
-    let why = "the old key is still used for signing, and gives full access";
+    let summary = "the token key is being rotated: all servers accept the new key";
+    let cause = "the old key is still used for signing, and gives full access";
     let fix = "run `tenure token-key --swap FILE`, and copy the file to every server";
-    vec![Check::warning(GROUP, what).with_cause(why).with_fix(fix)]
+    vec![Check::warning(GROUP, summary).with_cause(cause).with_fix(fix)]
 }
 
 /// The IDs that servers report after each step of the rotation of this server, from the old key
@@ -56,17 +56,17 @@ fn rotation_step_ids(status: &ReportedStatus) -> Option<[String; 4]> {
 }
 
 fn missing_key_error(id: u64, has_it: u64) -> Check {
-    let what = format!("server {id} lacks the newest token key file");
-    let why = format!("server {has_it} is at a later step of the rotation");
+    let summary = format!("server {id} lacks the newest token key file");
+    let cause = format!("server {has_it} is at a later step of the rotation");
     let fix = format!("copy the file from server {has_it} to server {id}, and wait 20 seconds");
-    Check::error(GROUP, what).with_cause(why).with_fix(fix)
+    Check::error(GROUP, summary).with_cause(cause).with_fix(fix)
 }
 
 /// The result while all servers sign with the new key. `older` has the numbers of locks and sessions
 /// that need the old one, if all servers know them.
 fn rotation_warning(older: Option<Vec<u64>>) -> Check {
     let older = older.and_then(|counts| counts.into_iter().max());
-    let why = match older {
+    let cause = match older {
         None => "some servers do not know yet that all servers sign with the new key".to_owned(),
         Some(0) => "no lock or session needs the old key, which still gives full access".to_owned(),
         Some(count) => format!("locks and sessions that need the old key: {count}"),
@@ -77,15 +77,15 @@ fn rotation_warning(older: Option<Vec<u64>>) -> Check {
             "give users with old API keys new ones (`tenure user ls` marks the old keys), and then run `tenure token-key --drop FILE`"
         }
     };
-    let what = "the token key is being rotated: all servers sign with the new key";
-    Check::warning(GROUP, what).with_cause(why).with_fix(act)
+    let summary = "the token key is being rotated: all servers sign with the new key";
+    Check::warning(GROUP, summary).with_cause(cause).with_fix(act)
 }
 
 /// Finds the servers whose token key differs from that of most others.
 fn check_differing_keys(servers: &ClusterState) -> Vec<Check> {
-    let mut said = group_servers_by(servers, |status| status.token_key.clone());
-    said.remove("");
-    let mut groups: Vec<_> = said.into_values().collect();
+    let mut by_key = group_servers_by(servers, |status| status.token_key.clone());
+    by_key.remove("");
+    let mut groups: Vec<_> = by_key.into_values().collect();
     if let Some(usual) = (0..groups.len()).min_by_key(|at| Reverse(groups[*at].len())) {
         groups.remove(usual);
     }

@@ -38,10 +38,10 @@ fn check_damage(data: &Path) -> Option<Check> {
     let error = tenure_server::check_data(data).err();
     // A server that has started meanwhile changes the files, and has checked them itself.
     let error = error.filter(|_| !is_in_use(data))?;
-    let what = format!("a server can't start with {}", data.display());
+    let summary = format!("a server can't start with {}", data.display());
     let fix = "see docs/DEPLOYING.md, \"The data directory\", for how to recover";
     Some(
-        Check::error("data", what)
+        Check::error("data", summary)
             .with_cause(error.to_string())
             .with_fix(fix),
     )
@@ -62,8 +62,8 @@ fn check_writes(name: &str, there: &Path) -> Check {
             slow_disk_warning("data", format!("{name}: a sync takes {ms:.1} ms"))
         }
         Ok(ms) => {
-            let what = format!("{name} is writable; a sync takes {ms:.1} ms");
-            Check::good("data", what)
+            let summary = format!("{name} is writable; a sync takes {ms:.1} ms");
+            Check::good("data", summary)
         }
     }
 }
@@ -74,10 +74,10 @@ fn check_file_access(data: &Path) -> Option<Check> {
     let mut files = files.map(|file| file.path());
     let file = files.find(|file| access(file, Access::READ_OK | Access::WRITE_OK).is_err())?;
     let (file, data) = (file.display(), shell_quote::quote(data.display()));
-    let what = format!("{file} can't be read and written");
-    let why = "it belongs to another user; perhaps the server was once started as root";
+    let summary = format!("{file} can't be read and written");
+    let cause = "it belongs to another user; perhaps the server was once started as root";
     let fix = format!("run `chown -R USER {data}`, where USER is the user that runs the server");
-    Some(Check::error("data", what).with_cause(why).with_fix(fix))
+    Some(Check::error("data", summary).with_cause(cause).with_fix(fix))
 }
 
 /// The result for a file system that loses its data, or stores it on another machine (statfs(2)).

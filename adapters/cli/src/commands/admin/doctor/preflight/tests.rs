@@ -36,7 +36,7 @@ async fn problems_in(folder: &Path) -> Vec<String> {
 
 #[test]
 fn the_files_of_a_joining_server_are_checked_before_its_start() {
-    let looked = block_on(async {
+    let result = block_on(async {
         let any = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
         let member = Listener::bind(any).await.expect("a port is free");
         let at = member.local_addr().expect("it listens");
@@ -78,7 +78,7 @@ fn the_files_of_a_joining_server_are_checked_before_its_start() {
         let damaged = format!("a server can't start with {}", data.display());
         assert!(problems_in(folder).await.contains(&damaged));
     });
-    looked.expect("there is a runtime");
+    result.expect("there is a runtime");
 }
 
 #[test]

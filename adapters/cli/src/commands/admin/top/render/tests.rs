@@ -13,9 +13,9 @@ fn waiters_are_shown_with_their_blockers() {
     let held = json!({ "lock": "a", "waiting": 2, "holders": [{ "holder": "cron" }] });
     let lost = json!({ "holder": "dead", "lock_delay_remaining_ms": 9_000 });
     let delayed = json!({ "lock": "b", "waiting": 1, "holders": [], "lost": [lost] });
-    let kept = json!({ "lock": "c", "waiting": 1, "holders": [] });
+    let reserved = json!({ "lock": "c", "waiting": 1, "holders": [] });
     assert_eq!(
-        blockers_text(&[held, delayed, kept], 4),
+        blockers_text(&[held, delayed, reserved], 4),
         "waiting clients: 2 for cron, 1 for dead (lock delay), 1 for reserved locks"
     );
     assert_eq!(
